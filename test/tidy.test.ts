@@ -7,7 +7,7 @@ import { deadFiles, entryFiles, programFiles } from './tidy/dead-files.ts';
 import { dependencyFaults } from './tidy/dependencies.ts';
 import { floorBreaches, readFloors } from './tidy/floors.ts';
 import { readSources, readText, repositoryPaths } from './kit/project/project.ts';
-import { tooLong } from './tidy/shape.ts';
+import { tooLong, twinClasses } from './tidy/shape.ts';
 import { bannedWordsIn, lockfileHosts } from './tidy/words.ts';
 
 const manifest = z.object({
@@ -36,6 +36,10 @@ describe('the repository is tidy', () => {
 
   it('keeps files, functions and lines short', () => {
     expect(tooLong(sources)).toEqual([]);
+  });
+
+  it('has no two classes of one name', () => {
+    expect(twinClasses(sources)).toEqual([]);
   });
 
   it('holds no leftovers and no paths or hosts of one machine', () => {

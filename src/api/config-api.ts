@@ -17,7 +17,7 @@ import {
 import type { Admission } from './admission.ts';
 import { writeAllowed } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
-import { checkKeyRoom } from './config-checks.ts';
+import { checkKeyRoom } from './key-checks.ts';
 import type {
   ConfigApi,
   ConfigBatch,
@@ -38,7 +38,7 @@ import { needFeature } from './caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from './fresh-state.ts';
 import { seenRecords } from './seen-records.ts';
 import { tableChange } from './table-change.ts';
-import { TableWatches, type TableWatchParts } from './table-watch.ts';
+import { TableWatchHub, type TableWatchParts } from './table-watch-hub.ts';
 import type { Caller, Header } from './types.ts';
 
 export interface ConfigApiOptions extends TableWatchParts {
@@ -59,11 +59,11 @@ interface OneChange extends Pick<Change, 'namespace' | 'reason' | 'requestId'> {
 /** Keys with their values, for the services of a cluster. */
 export class ReplicatedConfigApi implements ConfigApi {
   readonly #options: ConfigApiOptions;
-  readonly #watches: TableWatches;
+  readonly #watches: TableWatchHub;
 
   constructor(options: ConfigApiOptions) {
     this.#options = options;
-    this.#watches = new TableWatches(options);
+    this.#watches = new TableWatchHub(options);
   }
 
   get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer> {

@@ -1,6 +1,6 @@
 import type { ConfigComparison, ConfigKey, ConfigOperation } from '../state-machine/config-table.ts';
 import type { Freshness } from './fresh-state.ts';
-import type { ResumedWatch, TableBatch } from './table-watch.ts';
+import type { ResumedWatch, TableBatch } from './table-watch-hub.ts';
 import type { Caller, Header } from './types.ts';
 
 export interface KeyName {

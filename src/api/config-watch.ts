@@ -10,7 +10,7 @@ import {
 } from '../state-machine/config-table.ts';
 import type { TableChange, TableReader } from '../state-machine/table.ts';
 import type { WatchConfigRequest } from './config-types.ts';
-import type { WatchedTable } from './table-watch.ts';
+import type { WatchedTable } from './table-watch-hub.ts';
 
 /** Of an entry besides its value, at most. */
 const entryBytesMax = 1_536;

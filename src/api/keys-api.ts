@@ -27,7 +27,7 @@ import { type CommandSubject, writeAllowed } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { needFeature } from './caught-up.ts';
 import { changeOrTime, type FollowedReplica } from './change-or-time.ts';
-import { checkKey, checkKeyPrefix, checkKeyRoom, checkKeyValue } from './config-checks.ts';
+import { checkKey, checkKeyPrefix, checkKeyRoom, checkKeyValue } from './key-checks.ts';
 import { untilFresh } from './fresh-state.ts';
 import { restoredPauseMs } from './locks-api.ts';
 import { tableChange } from './table-change.ts';

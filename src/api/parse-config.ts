@@ -1,7 +1,7 @@
 import { invalidField } from '../base/errors.ts';
 import { configBounds, type ConfigOperation } from '../state-machine/config-table.ts';
 import { apiBounds } from './bounds.ts';
-import { checkKey, checkKeyPrefix, checkKeyValue } from './config-checks.ts';
+import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
 import type {
   ConfigHistoryRequest,
   DeleteConfigRequest,

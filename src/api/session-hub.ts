@@ -5,7 +5,7 @@ import type { Random } from '../base/random.ts';
 import type { Replica } from '../replica/types.ts';
 import type { SessionChange } from '../state-machine/types.ts';
 import { apiBounds } from './bounds.ts';
-import { HubSession } from './session-call.ts';
+import { HubSession } from './hub-session.ts';
 import { SessionRenewals } from './session-renewals.ts';
 import { SessionSlots } from './session-slots.ts';
 import type { Caller, SessionCall, SessionOpenRequest, SessionSink } from './types.ts';

@@ -34,7 +34,7 @@ import { renewLease } from './leases/lease-renewal.ts';
 import { clientLimits } from './limits.ts';
 import type { ListLocksOptions, Lock, LockOptions, LocksListed } from './locks/lock-types.ts';
 import { Locks } from './locks/locks.ts';
-import { Member, MemberPool } from './connection/member-pool.ts';
+import { PooledMember, MemberPool } from './connection/member-pool.ts';
 import type { MethodName } from './connection/methods.ts';
 import {
   deregisterInstance,
@@ -263,7 +263,7 @@ export class RollcallClient {
     const { timeoutMs = this.#attemptTimeoutMs, signal } = options;
     checkTimeout('timeoutMs', timeoutMs);
     const known = this.#pool.byAddress(checkedAddress(address));
-    const member = known ?? new Member(address, this.#connect);
+    const member = known ?? new PooledMember(address, this.#connect);
     try {
       const bytes = await this.#calls.once(member, 'status', requestBytes('status', {}), { timeoutMs, signal });
       return fromStatus(answerIn('status', bytes, address));

@@ -17,15 +17,15 @@ import {
   WrongMethod,
 } from './asked.ts';
 import { TooLarge } from './body.ts';
-import { Catalog } from './catalog.ts';
+import { CatalogPaths } from './catalog-paths.ts';
 import { givenToken } from './given-token.ts';
 import { wideJson } from './json-text.ts';
-import { Keys, type KeysOptions } from './keys.ts';
+import { KeyPaths, type KeysOptions } from './key-paths.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { BadRequest, Parameters } from './parameters.ts';
 import { Registrations, type RegistrationsOptions, Unknown } from './registrations.ts';
 import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
-import { Sessions } from './sessions.ts';
+import { SessionPaths } from './session-paths.ts';
 import { Transactions } from './transactions.ts';
 import { Waiting, type WaitingOptions } from './waiting.ts';
 
@@ -53,13 +53,13 @@ export class ConsulFront {
     const { registered } = registrations;
     const members = new Members({ ...options, registered });
     const services = new ServiceReads({ ...options, members, registered }, waiting);
-    const catalog = new Catalog({ members, registrations, services, waiting });
+    const catalog = new CatalogPaths({ members, registrations, services, waiting });
     this.#areas = new Map<string, Area>([
       ['agent', new Agent({ members, registrations, services })],
       ['catalog', catalog],
       ['health', { answer: (asked, path) => healthAnswer(asked, path, services, catalog) }],
-      ['kv', new Keys(options, waiting)],
-      ['session', new Sessions({ ...options, members, registered }, waiting)],
+      ['kv', new KeyPaths(options, waiting)],
+      ['session', new SessionPaths({ ...options, members, registered }, waiting)],
       ['status', members],
       ['txn', new Transactions(options, waiting)],
     ]);
@@ -132,7 +132,7 @@ const otherAreas: ReadonlySet<string> = new Set([
 ]);
 
 /** How services are: `health/`. */
-async function healthAnswer(asked: Asked, path: string, services: ServiceReads, catalog: Catalog) {
+async function healthAnswer(asked: Asked, path: string, services: ServiceReads, catalog: CatalogPaths) {
   const [kind, name] = partsOf(path);
   if (kind === undefined) throw new BadRequest('Missing name: it is the last part of the path');
   need('GET', asked);

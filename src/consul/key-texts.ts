@@ -2,7 +2,7 @@ import type { Uint64 } from '../base/wire-writer.ts';
 import type { StepRow } from '../state-machine/key-steps.ts';
 import { revisionOf } from './blocking.ts';
 import { BadRequest } from './parameters.ts';
-import { sessionIdOf } from './sessions.ts';
+import { sessionIdOf } from './session-paths.ts';
 import type { Waiting } from './waiting.ts';
 
 // Keys as Consul's clients write and read them.

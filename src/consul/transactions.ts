@@ -5,7 +5,7 @@ import { bodyOf, Fields, TooLarge } from './body.ts';
 import { parseJson } from './json-text.ts';
 import { flagsOf, revisionAt, shownKey, unknownLease } from './key-texts.ts';
 import { BadRequest } from './parameters.ts';
-import { leaseOf, sessionIdOf } from './sessions.ts';
+import { leaseOf, sessionIdOf } from './session-paths.ts';
 import type { Waiting } from './waiting.ts';
 
 /** Values in base64 need a third more than they have. */

@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import { must } from '../base/assert.ts';
-import { type Caller, Callers, RateGate } from './callers.ts';
+import { type Caller, KnownCallers, RateLimit } from './known-callers.ts';
 import type { GatewayConfig } from './config.ts';
 import { RereadFiles, type RereadOptions } from './reread-files.ts';
 
 export interface CallerTokens {
-  readonly callers: Callers;
+  readonly callers: KnownCallers;
   readonly files: RereadFiles<unknown>;
 }
 
@@ -16,7 +16,7 @@ export async function openCallers(
 ): Promise<CallerTokens> {
   const { clock } = options;
   const callerOf = (name: string, callsPerSecond = 0): [string, Caller] => {
-    return [name, { name, gate: new RateGate(callsPerSecond || Infinity, clock) }];
+    return [name, { name, gate: new RateLimit(callsPerSecond || Infinity, clock) }];
   };
   const named = new Map(Object.entries(settings).map(([name, { callsPerSecond }]) => callerOf(name, callsPerSecond)));
   const read = async (): Promise<readonly (readonly [token: string, name: string])[]> => {
@@ -27,7 +27,7 @@ export async function openCallers(
   };
   const files = await RereadFiles.open({ ...options, read });
   const byToken = () => new Map(files.content.map(([token, name]) => [token, must(named.get(name), name)]));
-  const callers = new Callers(byToken(), anonymous ? callerOf('anonymous')[1] : undefined);
+  const callers = new KnownCallers(byToken(), anonymous ? callerOf('anonymous')[1] : undefined);
   files.onChange(() => callers.replace(byToken()));
   return { callers, files };
 }

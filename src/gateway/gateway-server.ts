@@ -12,7 +12,7 @@ import type { Clock } from '../base/clock.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { Network } from '../health/targets.ts';
-import type { Caller, Callers, RateGate } from './callers.ts';
+import type { Caller, KnownCallers, RateLimit } from './known-callers.ts';
 import { admitPage } from './cors.ts';
 import { type Forwarded, isLoop, tokenHeader } from './headers.ts';
 import { type CalledService, type HttpCall, HttpForwarder } from './http-forwarder.ts';
@@ -26,7 +26,7 @@ import { forwardUpgrade } from './upgrade-forwarder.ts';
 
 /** A service of the configuration. */
 export interface ServedService extends CalledService {
-  readonly gate: RateGate;
+  readonly gate: RateLimit;
   /** What its instances get as `Host`; '': their address. */
   readonly host: string;
 }
@@ -76,7 +76,7 @@ export interface PlainForward {
 
 export interface GatewayServerOptions {
   readonly services: ReadonlyMap<string, ServedService>;
-  readonly callers: Callers;
+  readonly callers: KnownCallers;
   /** Answers the routes of the gateway itself. Rejects with Problem or ClientError. */
   readonly answerPlain: (call: PlainCall) => Promise<PlainAnswer | PlainForward>;
   /** Calls a service that speaks gRPC alone. Rejects as `answerPlain` does. */

@@ -11,7 +11,7 @@ import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { HttpServer } from '../http/http-server.ts';
 import { operatingRoutes } from '../http/operating-routes.ts';
 import { openCallers } from './caller-tokens.ts';
-import { RateGate } from './callers.ts';
+import { RateLimit } from './known-callers.ts';
 import { type CertificateFiles, openCertificate } from './certificate-files.ts';
 import type { GatewayConfig } from './config.ts';
 import { openDoor } from './door.ts';
@@ -19,7 +19,7 @@ import { type CallReport, GatewayServer, type ServedService } from './gateway-se
 import { GatewayMetrics } from './gateway-metrics.ts';
 import { GrpcCalls } from './grpc-calls.ts';
 import type { GrpcJson } from './grpc-json.ts';
-import { GrpcServer } from './grpc-server.ts';
+import { GrpcProxy } from './grpc-proxy.ts';
 import { createHttp2Server } from './http2-server.ts';
 import { PlainRoutes } from './plain-routes.ts';
 import { resolverOptions } from './selection.ts';
@@ -148,7 +148,7 @@ export class Gateway {
       certificate = await usable('tls', openCertificate({ ...config.tls, clock, onRefused }));
       this.#files.push(certificate);
     }
-    const grpc = new GrpcServer({ server: gateway, calls: this.#grpc, pseudonym });
+    const grpc = new GrpcProxy({ server: gateway, calls: this.#grpc, pseudonym });
     const http1 = gateway.server;
     const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.answer(...call) });
     hold(http2, 'session', this.#sessions);
@@ -167,7 +167,7 @@ export class Gateway {
       Object.entries(config.services).map(([name, settings]) => {
         const { callsPerSecond, host, timeoutMs } = settings;
         const resolver = this.#client.resolver(name, resolverOptions(settings));
-        const gate = new RateGate(callsPerSecond || Infinity, clock);
+        const gate = new RateLimit(callsPerSecond || Infinity, clock);
         const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host };
         // An instance may speak both, at two ports.
         const onChange = (): void => calls.update();

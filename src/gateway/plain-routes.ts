@@ -7,12 +7,12 @@ import { aggregate } from './aggregate.ts';
 import { shownBody } from './answer-body.ts';
 import type { GatewayConfig } from './config.ts';
 import { Dispatcher, type InstanceAnswer } from './dispatcher.ts';
-import { Fields } from './fields.ts';
+import { FormFields } from './form-fields.ts';
 import { type PlainAnswer, type PlainCall, type PlainForward, speaksGrpcAlone } from './gateway-server.ts';
 import type { GrpcJson } from './grpc-json.ts';
 import { overHttp } from './instance-answer.ts';
 import { Problem } from './problem.ts';
-import { Registration } from './registration.ts';
+import { Registration } from './registration-routes.ts';
 import { conditionNames, Selection } from './selection.ts';
 
 export interface PlainRoutesOptions {
@@ -49,9 +49,12 @@ export class PlainRoutes {
       case 'invoke':
         return this.#invoke(call);
       case 'dispatch':
-        return { status: 200, json: (await this.#dispatch(call, new Fields(call.query, callNames))).map(shownAnswer) };
+        return {
+          status: 200,
+          json: (await this.#dispatch(call, new FormFields(call.query, callNames))).map(shownAnswer),
+        };
       case 'aggregate': {
-        const fields = new Fields(call.query, [...callNames, 'key']);
+        const fields = new FormFields(call.query, [...callNames, 'key']);
         const key = fields.required('key', 'name the field by which objects are merged, such as id');
         return { status: 200, json: aggregate(await this.#dispatch(call, fields), key) };
       }
@@ -61,7 +64,7 @@ export class PlainRoutes {
   async #query(call: PlainCall): Promise<PlainAnswer> {
     const { method } = call.request;
     if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'ask /query by GET', { allow: 'GET, HEAD' });
-    const fields = new Fields(call.query, ['name', ...conditionNames, 'all']);
+    const fields = new FormFields(call.query, ['name', ...conditionNames, 'all']);
     const withAll = fields.flag('all');
     const { endpoints, registered } = await this.#select(call, fields);
     const callable = new Set(endpoints.map(({ id }) => id));
@@ -89,12 +92,12 @@ export class PlainRoutes {
   }
 
   async #invoke(call: PlainCall): Promise<PlainForward> {
-    const fields = new Fields(call.query, callNames);
+    const fields = new FormFields(call.query, callNames);
     const resolver = withCallable(await this.#select(call, fields), fields);
     return { service: resolver.service, resolver, path: pathOf(fields) };
   }
 
-  async #dispatch(call: PlainCall, fields: Fields): Promise<readonly InstanceAnswer[]> {
+  async #dispatch(call: PlainCall, fields: FormFields): Promise<readonly InstanceAnswer[]> {
     const path = pathOf(fields);
     const resolver = withCallable(await this.#select(call, fields), fields);
     const { clock, config, grpcJson } = this.#options;
@@ -110,7 +113,7 @@ export class PlainRoutes {
   }
 
   /** The instances of the service that meet the conditions of the caller. */
-  async #select(call: PlainCall, fields: Fields): Promise<ServiceResolver> {
+  async #select(call: PlainCall, fields: FormFields): Promise<ServiceResolver> {
     const name = fields.required('name', 'name the service');
     call.enter(name);
     return this.#selection.of(name, fields);
@@ -127,7 +130,7 @@ function byId({ id: a }: { readonly id: string }, { id: b }: { readonly id: stri
 }
 
 /** @throws Problem 503 if there is nothing to call */
-function withCallable(resolver: ServiceResolver, fields: Fields): ServiceResolver {
+function withCallable(resolver: ServiceResolver, fields: FormFields): ServiceResolver {
   if (resolver.endpoints.length > 0) return resolver;
   const left = (fields.one('version') ?? '') === '' ? '' : '; `version` leaves out versions that are not like 1.4.0';
   const hint = `/query?name=${resolver.service}&all=true lists its instances, with the reasons`;
@@ -135,7 +138,7 @@ function withCallable(resolver: ServiceResolver, fields: Fields): ServiceResolve
 }
 
 /** What the instance gets: a request line takes no spaces, and nothing beyond ASCII. */
-function pathOf(fields: Fields): string {
+function pathOf(fields: FormFields): string {
   const path = fields.one('path') ?? '/';
   if (!path.startsWith('/')) throw new Problem(400, 'path: must begin with /');
   return path.replace(/[^!"$-~]+/g, encodeURIComponent);

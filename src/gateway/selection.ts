@@ -6,7 +6,7 @@ import type { ResolverOptions } from '../client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import type { InstanceFilter } from '../client/types.ts';
 import type { GatewayConfig } from './config.ts';
-import type { Fields } from './fields.ts';
+import type { FormFields } from './form-fields.ts';
 
 /** Parameters that say which instances of a service a caller wants. */
 export const conditionNames = ['version', 'protocol', 'zone', 'tag', 'meta.'] as const;
@@ -41,7 +41,7 @@ export class Selection {
   }
 
   /** Resolves once the instances are known. Rejects with ClientError if they cannot be. */
-  async of(service: string, fields: Fields): Promise<ServiceResolver> {
+  async of(service: string, fields: FormFields): Promise<ServiceResolver> {
     const metadata = [...fields.metadata()].map(([key, equals]) => ({ key, equals }));
     const filter = {
       versionRange: fields.one('version') ?? '',

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { grpc } from '../gen/rollcall.js';
 import type { ProbeTarget } from '../health/probe.ts';
-import { authorityOf } from './authority.ts';
+import { authorityOf } from './authority-header.ts';
 import { failures } from './failures.ts';
 import {
   decodeFrame,

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 import type { ProbeTarget } from '../health/probe.ts';
-import { authorityOf } from './authority.ts';
+import { authorityOf } from './authority-header.ts';
 import { failures } from './failures.ts';
 
 /** Of the answer, until its status is known. */

@@ -66,7 +66,7 @@ export function planMembershipChange(
   changes: readonly MembershipChange[],
   options: PlanOptions = { force: false },
 ): MembershipPlan {
-  const draft = new Draft(current);
+  const draft = new MembershipDraft(current);
   for (const change of changes) {
     const refusal = draft.apply(change, options.force);
     if (refusal !== undefined) return { kind: 'refused', ...refusal };
@@ -83,7 +83,7 @@ interface Refusal {
 }
 
 /** The membership as it will stand when all is done, while changes are made to it. */
-class Draft {
+class MembershipDraft {
   readonly #voters = new Map<MemberId, MemberRecord>();
   readonly #learners = new Map<MemberId, LearnerRecord>();
   readonly #removedBefore: readonly MemberId[];

@@ -2,7 +2,7 @@ import { assert, must } from '../base/assert.ts';
 import { configuredIdOf, rejoinedId } from '../base/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/entry-log.ts';
-import type { Identity } from '../storage/identity.ts';
+import type { Identity } from '../storage/directory-identity.ts';
 import type { FormState, PeerAddress } from '../transport/types.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
 import { clusterGone, form, type FormingOptions, formStateOf } from './membership/forming.ts';

@@ -3,7 +3,7 @@ import type { LevelRange } from '../base/feature-levels.ts';
 import type { Random } from '../base/random.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
-import type { InitialMember } from '../storage/identity.ts';
+import type { InitialMember } from '../storage/directory-identity.ts';
 import type { ConsensusPort } from './consensus/consensus-port.ts';
 import type { Duty, DutyParts } from './duty.ts';
 import type { ReplicaObserver } from './events.ts';

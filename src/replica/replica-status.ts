@@ -1,7 +1,7 @@
 import type { LevelRange } from '../base/feature-levels.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/entry-log.ts';
-import type { Identity } from '../storage/identity.ts';
+import type { Identity } from '../storage/directory-identity.ts';
 import type { ConsensusStatus } from './consensus/consensus-port.ts';
 import type { Recovered } from './recovery.ts';
 import type { Serving } from './serving/serving.ts';

@@ -2,7 +2,7 @@ import type { EntryLog, MembershipRecord, RecoveredLog } from '../storage/entry-
 import type { DiskNote } from '../storage/disk-note.ts';
 import type { DiskSpace } from '../storage/disk-space.ts';
 import type { HardStateFile } from '../storage/hard-state.ts';
-import type { IdentityFile } from '../storage/identity.ts';
+import type { IdentityFile } from '../storage/directory-identity.ts';
 import type { LogBase } from '../storage/log-types.ts';
 import type { StateDirectory } from '../storage/state-store.ts';
 

@@ -11,10 +11,10 @@ export interface HostPort {
 }
 
 /** Checks a value of the file, and returns it or a problem for people. */
-type Check<T> = (value: unknown) => T | Problem;
+type Check<T> = (value: unknown) => T | WrongValue;
 
 /** Why a value is refused, and what to write instead. */
-class Problem {
+class WrongValue {
   readonly text: string;
 
   constructor(text: string) {
@@ -29,7 +29,7 @@ const textUnitsMax = 1_024;
 function leaf<T>(check: Check<T>) {
   return z.unknown().transform((value, context): T => {
     const checked = check(value);
-    if (!(checked instanceof Problem)) return checked;
+    if (!(checked instanceof WrongValue)) return checked;
     context.issues.push({ code: 'custom', message: checked.text, input: value });
     return z.NEVER;
   });
@@ -37,7 +37,7 @@ function leaf<T>(check: Check<T>) {
 
 /** A whole number of [min, max]; `unit` is for the message, e.g. `ms`. */
 export function wholeNumber(min: number, max: number, unit: string) {
-  return leaf((value): number | Problem => {
+  return leaf((value): number | WrongValue => {
     if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
     return refused(value, `write a whole number from ${min} to ${max} (${unit})`);
   });
@@ -49,7 +49,7 @@ const byteUnits: Readonly<Record<string, number>> = { B: 1, KiB: 2 ** 10, MiB: 2
 export function byteCount(min: number, max: number, step = 1) {
   const multiple = step === 1 ? '' : `, a multiple of ${step}`;
   const allowed = `write ${shownBytes(min)} to ${shownBytes(max)}${multiple}, as a number of bytes or as "64 MiB"`;
-  return leaf((value): number | Problem => {
+  return leaf((value): number | WrongValue => {
     const bytes = typeof value === 'string' ? parseBytes(value) : value;
     const fits = typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= min && bytes <= max;
     return fits && bytes % step === 0 ? bytes : refused(value, allowed);
@@ -67,14 +67,14 @@ function shownBytes(bytes: number): string {
 }
 
 export function flag() {
-  return leaf((value): boolean | Problem =>
+  return leaf((value): boolean | WrongValue =>
     typeof value === 'boolean' ? value : refused(value, 'write true or false'),
   );
 }
 
 /** One of a few words. */
 export function choice<const Word extends string>(words: readonly Word[]) {
-  return leaf((value): Word | Problem => {
+  return leaf((value): Word | WrongValue => {
     const word = words.find((one) => one === value);
     return word ?? refused(value, `write one of ${words.join(', ')}`);
   });
@@ -82,7 +82,7 @@ export function choice<const Word extends string>(words: readonly Word[]) {
 
 /** Index and hash of an entry of the log, as the log of a member names it. */
 export function entryName() {
-  return leaf((value): EntryName | Problem => {
+  return leaf((value): EntryName | WrongValue => {
     const [, index = '', hash = ''] =
       (typeof value === 'string' && /^([1-9]\d{0,14}):([0-9a-f]{16})$/.exec(value)) || [];
     if (hash !== '') return { index: Number(index), hash };
@@ -100,9 +100,9 @@ function isUnquoted(value: unknown): boolean {
 const idPattern = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
 
 export function memberId() {
-  return leaf((value): string | Problem => {
+  return leaf((value): string | WrongValue => {
     if (typeof value === 'string' && idPattern.test(value)) return value;
-    if (isUnquoted(value)) return new Problem(needsQuotes);
+    if (isUnquoted(value)) return new WrongValue(needsQuotes);
     return refused(value, 'write 1 to 64 of a-z, 0-9 and "-", without "-" at either end, such as "a"');
   });
 }
@@ -122,9 +122,9 @@ export function file() {
 }
 
 function path(unitsMin: number, instead: string) {
-  return leaf((value): string | Problem => {
+  return leaf((value): string | WrongValue => {
     const isText = typeof value === 'string' && !value.includes('\0');
-    if (isUnquoted(value)) return new Problem(needsQuotes);
+    if (isUnquoted(value)) return new WrongValue(needsQuotes);
     return isText && value.length >= unitsMin && value.length <= textUnitsMax ? value : refused(value, instead);
   });
 }
@@ -132,7 +132,7 @@ function path(unitsMin: number, instead: string) {
 /** Milliseconds, in the file as `6h`; `min` and `max` are written alike. */
 export function duration(min: string, max: string) {
   const [msMin = 0, msMax = 0] = [min, max].map(durationOf);
-  return leaf((value): number | Problem => {
+  return leaf((value): number | WrongValue => {
     const ms = typeof value === 'string' ? durationOf(value) : undefined;
     if (ms !== undefined && ms >= msMin && ms <= msMax) return Math.round(ms);
     return refused(value, `write ${min} to ${max}, such as 6h`);
@@ -141,7 +141,7 @@ export function duration(min: string, max: string) {
 
 /** A network in CIDR notation. */
 export function network() {
-  return leaf((value): Network | Problem => {
+  return leaf((value): Network | WrongValue => {
     const parsed = typeof value === 'string' ? parseNetwork(value) : undefined;
     return parsed ?? refused(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
   });
@@ -154,7 +154,7 @@ export function listenAddress() {
 
 /** The same; empty: none. */
 export function optionalListenAddress() {
-  return leaf((value): HostPort | '' | Problem => (value === '' ? value : parsedAddress(value, 0)));
+  return leaf((value): HostPort | '' | WrongValue => (value === '' ? value : parsedAddress(value, 0)));
 }
 
 /** An address at which others reach a member: with a fixed port, and no wildcard. */
@@ -165,16 +165,16 @@ export function reachableAddress() {
 }
 
 function address(portMin: number, refuse: (parsed: HostPort) => string | undefined) {
-  return leaf((value): HostPort | Problem => {
+  return leaf((value): HostPort | WrongValue => {
     const parsed = parsedAddress(value, portMin);
-    const reason = parsed instanceof Problem ? undefined : refuse(parsed);
-    return reason === undefined ? parsed : new Problem(`is ${shown(value)}; ${reason}`);
+    const reason = parsed instanceof WrongValue ? undefined : refuse(parsed);
+    return reason === undefined ? parsed : new WrongValue(`is ${shown(value)}; ${reason}`);
   });
 }
 
-function parsedAddress(value: unknown, portMin: number): HostPort | Problem {
+function parsedAddress(value: unknown, portMin: number): HostPort | WrongValue {
   // Without quotes, YAML reads the brackets of an IPv6 address as a list.
-  if (Array.isArray(value)) return new Problem('is a list; write an IPv6 address in quotes, such as "[::1]:7400"');
+  if (Array.isArray(value)) return new WrongValue('is a list; write an IPv6 address in quotes, such as "[::1]:7400"');
   const parsed = typeof value === 'string' ? parseHostPort(value) : undefined;
   if (parsed !== undefined && parsed.port >= portMin) return parsed;
   return refused(value, `write host:port with a port of ${portMin} to ${portMax}, such as 127.0.0.1:7400`);
@@ -204,7 +204,7 @@ function isHost(text: string): boolean {
 
 export function hostName() {
   const instead = 'write a host name without a port, such as "registry.example.com"';
-  return leaf((value): string | Problem =>
+  return leaf((value): string | WrongValue =>
     typeof value === 'string' && isHost(value) ? value : refused(value, instead),
   );
 }
@@ -213,10 +213,10 @@ export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-function refused(value: unknown, instead: string): Problem {
-  if (value === undefined) return new Problem(`is missing; ${instead}`);
-  if (value === null) return new Problem(`is empty; ${instead}`);
-  return new Problem(`is ${shown(value)}; ${instead}`);
+function refused(value: unknown, instead: string): WrongValue {
+  if (value === undefined) return new WrongValue(`is missing; ${instead}`);
+  if (value === null) return new WrongValue(`is empty; ${instead}`);
+  return new WrongValue(`is ${shown(value)}; ${instead}`);
 }
 
 function shown(value: unknown): string {

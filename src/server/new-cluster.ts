@@ -11,7 +11,7 @@ import { RestoredState } from '../state-machine/restored-state.ts';
 import { StateHash } from '../state-machine/state-hash.ts';
 import { DiskNote } from '../storage/disk-note.ts';
 import { openHardState } from '../storage/hard-state-file.ts';
-import type { Identity, InitialMember } from '../storage/identity.ts';
+import type { Identity, InitialMember } from '../storage/directory-identity.ts';
 import { openIdentity } from '../storage/identity-file.ts';
 import { LevelStateEngine } from '../storage/level-state-engine.ts';
 import type { LogBase } from '../storage/log-types.ts';

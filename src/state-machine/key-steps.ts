@@ -147,7 +147,7 @@ export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
   const { locksFromMs, namespace } = command;
   const isGiven = (name: string): boolean => turn.replicatedMs >= locksFromMs && !isDelayed(turn, namespace, name);
   const isLive = (leaseId: number): boolean => turn.isLeaseLive(leaseId) && keySessionIn(turn, leaseId) !== undefined;
-  const draft = new Draft(turn, command, { isGiven, isLive });
+  const draft = new KeysDraft(turn, command, { isGiven, isLive });
   const result = draft.make();
   if (result.failures.length > 0) return result;
   for (const [name, content] of draft.changed) {
@@ -160,7 +160,7 @@ export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
 
 /** The same for steps that change nothing. */
 export function readSteps(table: TableReader, command: StepsCommand): StepsResult {
-  return new Draft(table, command, { isGiven: () => false, isLive: () => false }).make();
+  return new KeysDraft(table, command, { isGiven: () => false, isLive: () => false }).make();
 }
 
 export function isReadStep({ kind }: KeyStep): boolean {
@@ -192,7 +192,7 @@ interface Conditions {
 type DraftKey = KeyContent & Pick<ConfigKey, 'createRevision' | 'modifyRevision'>;
 
 /** What steps make of the keys of a namespace, before any of it counts. */
-class Draft {
+class KeysDraft {
   /** By key; undefined: it is deleted. */
   readonly changed = new Map<string, DraftKey | undefined>();
   readonly #table: TableReader;

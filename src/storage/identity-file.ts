@@ -2,7 +2,7 @@ import { assert, must } from '../base/assert.ts';
 import { StorageError } from '../base/errors.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import type { Disk } from './disk.ts';
-import type { Identity, IdentityFile, InitialMember } from './identity.ts';
+import type { Identity, IdentityFile, InitialMember } from './directory-identity.ts';
 import { removeTemporary, replaceFile } from './replace-file.ts';
 import { isHex, recordOf } from './strict-json.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { TableWatches, type WatchedTable } from '../../src/api/table-watch.ts';
+import { TableWatchHub, type WatchedTable } from '../../src/api/table-watch-hub.ts';
 import { must } from '../../src/base/assert.ts';
 import { type DrainCommand, drainTableName, encodeDrainCommand } from '../../src/state-machine/drain-table.ts';
 import { ConfigDouble } from '../kit/doubles/config-double.ts';
@@ -19,7 +19,7 @@ const drains: WatchedTable<string> = {
 
 it('a watch follows any table that is described to it', async () => {
   const { replica } = new ConfigDouble();
-  const watches = new TableWatches({ replica, clock: replica.clock });
+  const watches = new TableWatchHub({ replica, clock: replica.clock });
   const { signal } = new AbortController();
   const change = async (kind: DrainCommand['kind'], service: string, zone: string): Promise<void> => {
     const selector = { kind: 'zone', value: zone } as const;

@@ -5,13 +5,13 @@ import type { AddressInfo } from 'node:net';
 import { RetryBudget } from '../../src/balance/retries.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
-import { Callers, RateGate } from '../../src/gateway/callers.ts';
+import { KnownCallers, RateLimit } from '../../src/gateway/known-callers.ts';
 import type { CertificateFiles } from '../../src/gateway/certificate-files.ts';
 import { openDoor } from '../../src/gateway/door.ts';
 import { type CallReport, GatewayServer } from '../../src/gateway/gateway-server.ts';
 import { GrpcCalls } from '../../src/gateway/grpc-calls.ts';
 import { GrpcJson } from '../../src/gateway/grpc-json.ts';
-import { GrpcServer } from '../../src/gateway/grpc-server.ts';
+import { GrpcProxy } from '../../src/gateway/grpc-proxy.ts';
 import { createHttp2Server } from '../../src/gateway/http2-server.ts';
 import type { Network } from '../../src/health/targets.ts';
 import { PickedService } from '../kit/doubles/picked-service.ts';
@@ -60,7 +60,7 @@ export class TestGateway {
     const system = new SystemClock();
     this.greeter = new PickedService(...ports);
     this.greeter.endpoints = this.greeter.endpoints.map((each) => ({ ...each, protocol }));
-    const gate = new RateGate(Infinity, system);
+    const gate = new RateLimit(Infinity, system);
     const budget = new RetryBudget();
     const service = { name: 'greeter', resolver: this.greeter, budget, timeoutMs };
     const pseudonym = 'gateway-1';
@@ -69,9 +69,12 @@ export class TestGateway {
     const json = new GrpcJson(calls, system, new Map(options.types === undefined ? [] : [['greeter', options.types]]));
     const server = new GatewayServer({
       services: new Map([
-        ['greeter', { ...service, gate: new RateGate(callsPerSecond, system), host: options.host ?? '' }],
+        ['greeter', { ...service, gate: new RateLimit(callsPerSecond, system), host: options.host ?? '' }],
       ]),
-      callers: new Callers(new Map([['secret', { name: 'shop', gate }]]), anonymous ? { name: '-', gate } : undefined),
+      callers: new KnownCallers(
+        new Map([['secret', { name: 'shop', gate }]]),
+        anonymous ? { name: '-', gate } : undefined,
+      ),
       answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
       forwardJson: (call, answer) => json.forward(call, answer),
       pseudonym,
@@ -82,9 +85,9 @@ export class TestGateway {
       onCall: (report) => this.reports.push(report),
       onFault: (error) => this.faults.push(error),
     });
-    const grpc = new GrpcServer({ server, calls, pseudonym });
+    const grpc = new GrpcProxy({ server, calls, pseudonym });
     const http1 = (this.server = server.server);
-    const onGrpc = (...call: Parameters<GrpcServer['answer']>): void => void grpc.answer(...call);
+    const onGrpc = (...call: Parameters<GrpcProxy['answer']>): void => void grpc.answer(...call);
     const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });
     openDoor({ http1, http2, clock: clock ?? system, certificate });
   }

@@ -14,7 +14,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { issue, newAuthority } from '../../src/cli/serve/authority.ts';
 import { RetryBudget } from '../../src/balance/retries.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
-import { Callers, RateGate } from '../../src/gateway/callers.ts';
+import { KnownCallers, RateLimit } from '../../src/gateway/known-callers.ts';
 import { type CallReport, GatewayServer } from '../../src/gateway/gateway-server.ts';
 import { PickedService } from '../kit/doubles/picked-service.ts';
 import { TestGateway } from './gateway-harness.ts';
@@ -51,11 +51,11 @@ interface Gateway {
 async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
   const web = new PickedService(...ports);
   const reports: CallReport[] = [];
-  const gate = new RateGate(Infinity, clock);
+  const gate = new RateLimit(Infinity, clock);
   const service = { name: 'web', resolver: web, budget: new RetryBudget(), timeoutMs: 5_000, gate, host: '' };
   const gateway = new GatewayServer({
     services: new Map([['web', service]]),
-    callers: new Callers(new Map([['secret', { name: 'shop', gate }]]), { name: 'anonymous', gate }),
+    callers: new KnownCallers(new Map([['secret', { name: 'shop', gate }]]), { name: 'anonymous', gate }),
     answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
     forwardJson: () => expect.fail('no instance speaks gRPC'),
     pseudonym: 'gateway-1',

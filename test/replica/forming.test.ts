@@ -4,7 +4,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { votersOnly } from '../../src/raft/membership.ts';
 import { supportedLevels } from '../../src/base/feature-levels.ts';
 import { form, formStateOf } from '../../src/replica/membership/forming.ts';
-import type { Identity, IdentityFile } from '../../src/storage/identity.ts';
+import type { Identity, IdentityFile } from '../../src/storage/directory-identity.ts';
 import type { FormState } from '../../src/transport/types.ts';
 
 const initialMembers = ['a', 'b', 'c'].map((id) => ({ id, peerAddress: `${id}:1` }));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fileLinesMax, functionLinesMax, lineColumnsMax, tooLong } from './shape.ts';
+import { fileLinesMax, functionLinesMax, lineColumnsMax, tooLong, twinClasses } from './shape.ts';
 import { sourceFile } from '../kit/project/source-text.ts';
 
 function complaints(text: string): string[] {
@@ -79,5 +79,12 @@ describe('tooLong', () => {
   it('refuses a file whose braces it cannot match', () => {
     expect(() => complaints('a {')).toThrow(/not closed/);
     expect(() => complaints('a }')).toThrow(/closes nothing/);
+  });
+});
+
+describe('names of classes', () => {
+  it('reports the second class of a name in src/, and none in tests', () => {
+    const files = ['src/a/b.ts', 'src/c/d.ts', 'test/e.ts'].map((path) => sourceFile(path, 'export class Gate {}\n'));
+    expect(twinClasses(files)).toEqual(['src/c/d.ts: src/a/b.ts has a class Gate too; say in its name what differs']);
   });
 });

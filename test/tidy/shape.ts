@@ -11,6 +11,19 @@ export function tooLong(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) => [...longFile(file), ...longLines(file), ...longFunctions(file)]);
 }
 
+/** Complaints about classes of src/ that share a name: a search for one would find the other. */
+export function twinClasses(files: readonly SourceFile[]): string[] {
+  const first = new Map<string, string>();
+  return files.flatMap(({ code, path }) => {
+    if (!path.startsWith('src/')) return [];
+    return [...code.matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)].flatMap(([, name = '']) => {
+      const other = first.get(name);
+      first.set(name, other ?? path);
+      return other === undefined ? [] : [`${path}: ${other} has a class ${name} too; say in its name what differs`];
+    });
+  });
+}
+
 function longFile(file: SourceFile): string[] {
   const lines = file.text.replace(/\n$/, '').split('\n').length;
   return lines <= fileLinesMax ? [] : [`${file.path}: ${lines} lines, at most ${fileLinesMax}; give it one duty`];

@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { addEdit } from './config-edit.ts';
 import { addConfigFiles } from './config-files.ts';
 import { addConfigReads } from './config-reads.ts';
-import { addReleases } from './config-release.ts';
-import { addConfigWatch } from './config-watch.ts';
+import { addReleases } from './config-release-command.ts';
+import { addConfigWatch } from './config-watch-command.ts';
 import { addConfigWrites } from './config-writes.ts';
 import type { CliIo } from '../context.ts';
 

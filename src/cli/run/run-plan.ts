@@ -1,5 +1,5 @@
 import type { InstanceInput } from '../../client/types.ts';
-import type { Check } from './check.ts';
+import type { Check } from './local-check.ts';
 
 /** What `rollcall run` does with a command. Times in ms. */
 export interface RunPlan {

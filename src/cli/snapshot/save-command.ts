@@ -7,7 +7,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatBytes } from '../values.ts';
-import { Progress } from './progress.ts';
+import { ProgressLine } from './progress-line.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 import { tellContent } from './snapshot-text.ts';
 
@@ -84,7 +84,7 @@ async function save(
   // Loaded only here: no other command needs it.
   const { contentOf } = await import('./snapshot-content.ts');
   const signals = [io.interrupted(), ...(gone === undefined ? [] : [gone])];
-  const progress = new Progress(io.stderr, output.format === 'table');
+  const progress = new ProgressLine(io.stderr, output.format === 'table');
   async function* written(): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const { data, expectedBytes } of client.cluster.backup({ signal: AbortSignal.any(signals) })) {
       await write(data);

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { CliIo } from '../context.ts';
-import { addReadCommands } from './read-commands.ts';
+import { addReadCommands } from './inspect-commands.ts';
 import { addRestoreCommand } from './restore-command.ts';
 import { addSaveCommand } from './save-command.ts';
 

@@ -7,7 +7,7 @@ import { decoded } from '../calls/answers.ts';
 import type { UnaryCallsOptions } from '../calls/unary-calls.ts';
 import { ClientError, tellsMore } from '../client-error.ts';
 import { pause, reopenPauseMs } from '../connection/backoff.ts';
-import type { Member } from '../connection/member-pool.ts';
+import type { PooledMember } from '../connection/member-pool.ts';
 import { asBuffer, methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
 import { clientLimits } from '../limits.ts';
@@ -77,7 +77,11 @@ export class Backups {
 }
 
 /** One stream. The member makes the next part once this one was taken. */
-async function* partsOf(member: Member, clock: Clock, ended: AbortSignal): AsyncGenerator<BackupPart, void, undefined> {
+async function* partsOf(
+  member: PooledMember,
+  clock: Clock,
+  ended: AbortSignal,
+): AsyncGenerator<BackupPart, void, undefined> {
   const { address } = member;
   const waiting: Buffer[] = [];
   let outcome: 'complete' | ClientError | undefined;

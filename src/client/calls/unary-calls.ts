@@ -4,7 +4,7 @@ import { backoffMs } from '../connection/backoff.ts';
 import type { RunningCall } from '../connection/channel.ts';
 import { ClientError, tellsMore } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
-import type { Member, MemberPool } from '../connection/member-pool.ts';
+import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
 import type { MethodName } from '../connection/methods.ts';
 import { methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
@@ -99,7 +99,7 @@ export class UnaryCalls {
 
   /** One attempt at one member, which need not be of the pool. */
   async once(
-    member: Member,
+    member: PooledMember,
     method: MethodName,
     request: Buffer,
     { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
@@ -214,7 +214,7 @@ export class UnaryCalls {
   }
 
   #attempt(
-    member: Member,
+    member: PooledMember,
     method: MethodName,
     request: Buffer,
     timeoutMs: number,
@@ -260,7 +260,7 @@ export class UnaryCalls {
  * True for a write that was certainly not applied, if a further attempt would probably time out: that could hardly
  * succeed, and would make the outcome unknown.
  */
-function wouldBeCutOff({ unknown, refusedAfterMs }: Progress, { address }: Member, leftMs: number): boolean {
+function wouldBeCutOff({ unknown, refusedAfterMs }: Progress, { address }: PooledMember, leftMs: number): boolean {
   const neededMs = Math.max(clientLimits.writeAttemptMsMin, (refusedAfterMs.get(address) ?? 0) * answerTimeSlack);
   return unknown === undefined && refusedAfterMs.size > 0 && leftMs < neededMs;
 }

@@ -2,7 +2,7 @@ import { must } from '../../base/assert.ts';
 import type { AnswerCallback, ByteStream, Channel, Connect, RunningCall } from './channel.ts';
 
 /** One address and its connection, which the first call opens. */
-export class Member {
+export class PooledMember {
   readonly address: string;
   readonly #connect: Connect;
   #channel: Channel | undefined;
@@ -33,28 +33,28 @@ export class Member {
 
 /** The members that a client knows. It keeps using the current one until that fails. */
 export class MemberPool {
-  readonly #members: readonly Member[];
+  readonly #members: readonly PooledMember[];
   #current = 0;
 
   /** @param addresses In the order in which they are asked. */
   constructor(addresses: readonly string[], connect: Connect) {
-    this.#members = addresses.map((address) => new Member(address, connect));
+    this.#members = addresses.map((address) => new PooledMember(address, connect));
   }
 
   get size(): number {
     return this.#members.length;
   }
 
-  get current(): Member {
+  get current(): PooledMember {
     return must(this.#members[this.#current], 'current member');
   }
 
   /** Moves to the next member after `failed`, unless another call has already done so. */
-  moveOn(failed: Member): void {
+  moveOn(failed: PooledMember): void {
     if (this.current === failed) this.#current = (this.#current + 1) % this.#members.length;
   }
 
-  byAddress(address: string): Member | undefined {
+  byAddress(address: string): PooledMember | undefined {
     return this.#members.find((member) => member.address === address);
   }
 
@@ -62,3 +62,6 @@ export class MemberPool {
     for (const member of this.#members) member.close();
   }
 }
+
+// Released versions export it by this name.
+export { PooledMember as Member };

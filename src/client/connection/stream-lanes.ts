@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { ByteStream, Connect } from './channel.ts';
-import { Member } from './member-pool.ts';
+import { PooledMember } from './member-pool.ts';
 
 /** A stream and its room on a connection. Call `release` once, when the stream has ended or was cancelled. */
 export interface LaneStream {
@@ -9,7 +9,7 @@ export interface LaneStream {
 }
 
 interface Lane {
-  readonly member: Member;
+  readonly member: PooledMember;
   streams: number;
 }
 
@@ -53,7 +53,7 @@ export class StreamLanes {
 
   #withRoom(): Lane {
     for (const lane of this.#lanes) if (lane.streams < this.#streamsMax) return lane;
-    const lane: Lane = { member: new Member(this.address, this.#connect), streams: 0 };
+    const lane: Lane = { member: new PooledMember(this.address, this.#connect), streams: 0 };
     this.#lanes.add(lane);
     return lane;
   }

@@ -6,7 +6,7 @@ import { backoffMs, reopenPauseMs } from '../connection/backoff.ts';
 import { ClientError } from '../client-error.ts';
 import { LeaseSchedule } from './lease-schedule.ts';
 import { clientLimits } from '../limits.ts';
-import type { Member, MemberPool } from '../connection/member-pool.ts';
+import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
 import { asBuffer } from '../connection/methods.ts';
 import type { LaneStream } from '../connection/stream-lanes.ts';
 
@@ -25,7 +25,7 @@ export interface LeaseListener {
 export interface LeaseKeeperOptions extends LeaseListener {
   readonly pool: MemberPool;
   /** Opens a stream to a member of the pool, on a connection with room for it. */
-  readonly openStream: (member: Member) => LaneStream;
+  readonly openStream: (member: PooledMember) => LaneStream;
   readonly clock: Clock;
   readonly random: Random;
   readonly onClosed: (keeper: LeaseKeeper) => void;
@@ -50,7 +50,7 @@ interface Request {
 }
 
 interface Connection {
-  readonly member: Member;
+  readonly member: PooledMember;
   readonly lane: LaneStream;
   /** In the order sent, which is the order of the answers. */
   readonly unanswered: Request[];
@@ -269,6 +269,6 @@ export class LeaseKeeper {
   }
 }
 
-function brokenBy(member: Member, what: string): ClientError {
+function brokenBy(member: PooledMember, what: string): ClientError {
   return new ClientError('UNAVAILABLE', 'BROKEN', `${member.address} ${what}`, { address: member.address });
 }

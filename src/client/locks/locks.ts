@@ -13,7 +13,7 @@ import { checkWithin, withWholeNumbers } from '../input-checks.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import { clientLimits } from '../limits.ts';
 import type * as types from './lock-types.ts';
-import type { Member, MemberPool } from '../connection/member-pool.ts';
+import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
 import { methods } from '../connection/methods.ts';
 
 const v1 = rollcall.v1;
@@ -144,7 +144,7 @@ export class Locks {
   }
 
   #ask(
-    member: Member,
+    member: PooledMember,
     request: rollcall.v1.LockRequest.$Properties,
     timeoutMs: number,
     signal: AbortSignal,

@@ -6,7 +6,7 @@ import { backoffMs, reopenPauseMs } from '../connection/backoff.ts';
 import type { ByteStream } from '../connection/channel.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
-import type { Member, MemberPool } from '../connection/member-pool.ts';
+import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
 import { asBuffer, methods } from '../connection/methods.ts';
 import { AckTimer } from './ack-timer.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
@@ -21,7 +21,7 @@ export interface WatchStreamOptions {
 
 /** One stream to one member. */
 interface Connection {
-  readonly member: Member;
+  readonly member: PooledMember;
   readonly stream: ByteStream;
 }
 
@@ -284,6 +284,6 @@ export class WatchStream implements WatchFeed {
   }
 }
 
-function brokenBy(member: Member, what: string): ClientError {
+function brokenBy(member: PooledMember, what: string): ClientError {
   return new ClientError('UNAVAILABLE', 'BROKEN', `${member.address} ${what}`, { address: member.address });
 }

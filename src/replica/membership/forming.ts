@@ -6,7 +6,7 @@ import { configuredIdOf } from '../../base/member-ids.ts';
 import type { Random } from '../../base/random.ts';
 import { membersOf, votersOnly } from '../../raft/membership.ts';
 import type { MembershipRecord } from '../../storage/entry-log.ts';
-import type { Identity, IdentityFile, InitialMember } from '../../storage/identity.ts';
+import type { Identity, IdentityFile, InitialMember } from '../../storage/directory-identity.ts';
 import type { FormState } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import { hasLostDirectory } from './rejoining.ts';

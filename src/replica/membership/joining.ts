@@ -1,7 +1,7 @@
 import { RollcallError, StorageError } from '../../base/errors.ts';
 import { noMembership } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { Identity, IdentityFile } from '../../storage/identity.ts';
+import type { Identity, IdentityFile } from '../../storage/directory-identity.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 import type { RecordedMembership } from './cluster-admin.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';

@@ -1,6 +1,6 @@
 import { StorageError } from '../../base/errors.ts';
 import { configuredIdOf } from '../../base/member-ids.ts';
-import type { Identity, InitialMember } from '../../storage/identity.ts';
+import type { Identity, InitialMember } from '../../storage/directory-identity.ts';
 import type { MemberReplicaOptions } from '../member-options.ts';
 
 /** Reads the identity of this member from its directory. An empty directory gets a new one. */

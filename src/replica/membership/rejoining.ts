@@ -3,7 +3,7 @@ import type { RollcallError } from '../../base/errors.ts';
 import { holds, type Membership, membersOf, type MemberRecord } from '../../raft/membership.ts';
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { Identity } from '../../storage/identity.ts';
+import type { Identity } from '../../storage/directory-identity.ts';
 import { membershipRefused } from './order-refusals.ts';
 
 /** Whether this member has joined again after losing its directory. */

@@ -10,7 +10,7 @@ import type { ReplicaTimes } from '../../../../src/replica/times.ts';
 import { composeServices, type MemberServices } from '../../../../src/server/member-services.ts';
 import { openMemberStorage } from '../../../../src/server/member-storage.ts';
 import type { StateMachineBounds } from '../../../../src/state-machine/types.ts';
-import type { InitialMember } from '../../../../src/storage/identity.ts';
+import type { InitialMember } from '../../../../src/storage/directory-identity.ts';
 import type { MemoryNetwork } from '../../twins/memory-network.ts';
 import { behindThread } from '../../twins/behind-thread.ts';
 import type { SimEvent } from '../types.ts';

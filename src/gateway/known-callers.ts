@@ -6,11 +6,11 @@ import { Problem, soon } from './problem.ts';
 export interface Caller {
   /** For the log and the metrics; `anonymous` without a token. */
   readonly name: string;
-  readonly gate: RateGate;
+  readonly gate: RateLimit;
 }
 
 /** Lets so many calls through each second, and as many at once. */
-export class RateGate {
+export class RateLimit {
   readonly #perSecond: number;
   readonly #clock: Clock;
   #left: number;
@@ -36,7 +36,7 @@ export class RateGate {
 }
 
 /** Knows callers by their tokens. It keeps only hashes: comparing them tells nothing about a token. */
-export class Callers {
+export class KnownCallers {
   #byHash: ReadonlyMap<string, Caller> = new Map();
   readonly #anonymous: Caller | undefined;
 

@@ -8,7 +8,7 @@ import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import type { Endpoint, Instance, InstanceInput } from '../client/types.ts';
 import { targetProblem } from '../health/targets.ts';
 import { formatHostPort, parseHostPort } from '../server/config-fields.ts';
-import { Fields, parametersOf, shown } from './fields.ts';
+import { FormFields, parametersOf, shown } from './form-fields.ts';
 import type { PlainAnswer, PlainCall } from './gateway-server.ts';
 import { Problem } from './problem.ts';
 import { bodyText, readBody } from './request-body.ts';
@@ -46,7 +46,7 @@ export class Registration {
       throw new Problem(405, next, { allow: 'POST, DELETE' });
     }
     const given = [...call.query, ...entriesOf(await readBody(call.request, this.#clock))];
-    const fields = new Fields(given, method === 'POST' ? names : keyNames);
+    const fields = new FormFields(given, method === 'POST' ? names : keyNames);
     const service = fields.required('name', 'name the service');
     call.enter(service);
     const act =
@@ -57,7 +57,7 @@ export class Registration {
     return answer;
   }
 
-  async #register(service: string, fields: Fields, request: IncomingMessage): Promise<Change> {
+  async #register(service: string, fields: FormFields, request: IncomingMessage): Promise<Change> {
     const instance = instanceOf(service, this.#namespaceOf(service), fields, request);
     const ttlMs = ttlOf(fields.one('ttl') ?? ttlDefault);
     const { id, namespace } = instance;
@@ -90,7 +90,7 @@ export class Registration {
     }
   }
 
-  async #remove(service: string, fields: Fields, request: IncomingMessage): Promise<Change> {
+  async #remove(service: string, fields: FormFields, request: IncomingMessage): Promise<Change> {
     const id = fields.one('id') ?? formatHostPort(hostPortOf(fields, request));
     const namespace = this.#namespaceOf(service);
     const reason = 'removed through a gateway';
@@ -125,7 +125,7 @@ function textOf(name: string, value: unknown): string {
   throw new Problem(400, `${name}: is ${JSON.stringify(value)}; write a text in quotes`);
 }
 
-function instanceOf(service: string, namespace: string, fields: Fields, request: IncomingMessage) {
+function instanceOf(service: string, namespace: string, fields: FormFields, request: IncomingMessage) {
   const { host: address, port } = hostPortOf(fields, request);
   const weight = fields.one('weight') ?? '100';
   if (!/^\d{1,7}$/.test(weight))
@@ -156,7 +156,7 @@ function ttlOf(text: string): number {
 }
 
 /** Where callers reach the instance. A port alone means the address that the call comes from. */
-function hostPortOf(fields: Fields, request: IncomingMessage): { readonly host: string; readonly port: number } {
+function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly host: string; readonly port: number } {
   const text = fields.required('address', 'write host:port, or the port alone for your own address');
   // A proxy in front of the gateway hides who calls.
   const caller = request.headers['x-forwarded-for'] === undefined ? callerAddress(request) : undefined;

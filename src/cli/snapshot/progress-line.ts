@@ -6,7 +6,7 @@ const everyMs = 200;
 const eraseLine = '\r\u001b[K';
 
 /** One line on standard error that says how far a backup is, if that is a terminal. */
-export class Progress {
+export class ProgressLine {
   readonly #stream: Writable;
   readonly #isShown: boolean;
   #bytes = 0;

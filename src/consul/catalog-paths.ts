@@ -35,7 +35,7 @@ const {
 } = entryOf({ spec: { service: 'any', id: 'any' } }, false, () => 1);
 
 /** All nodes with their services: `catalog/`. */
-export class Catalog implements Area {
+export class CatalogPaths implements Area {
   readonly #parts: CatalogParts;
 
   constructor(parts: CatalogParts) {

@@ -17,7 +17,7 @@ export function parametersOf(text: string): URLSearchParams {
 }
 
 /** The values that a caller gives by name: parameters of an address, or fields of a form. */
-export class Fields {
+export class FormFields {
   readonly #values = new Map<string, string[]>();
 
   /**

@@ -54,7 +54,7 @@ const progressMs = 5_000;
 const { configWatchAgeMsMax, configWatchesMax, configWatchPartBytesMax } = apiBounds;
 
 /** The watches of one table on this member. */
-export class TableWatches {
+export class TableWatchHub {
   readonly #parts: TableWatchParts;
   #count = 0;
 

@@ -51,7 +51,7 @@ interface ShownSession {
 }
 
 /** Sessions that hold keys: `session/`. */
-export class Sessions implements Area {
+export class SessionPaths implements Area {
   readonly #options: SessionsOptions;
   readonly #waiting: Waiting;
 

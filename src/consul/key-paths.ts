@@ -1,5 +1,5 @@
 import type { FollowedReplica } from '../api/change-or-time.ts';
-import { checkKey, checkKeyPrefix } from '../api/config-checks.ts';
+import { checkKey, checkKeyPrefix } from '../api/key-checks.ts';
 import type { ConfigApi, KeyName } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
 import type { Caller } from '../api/types.ts';
@@ -10,7 +10,7 @@ import { type Answer, type Area, type Asked, Failed, isRead, unsupported } from 
 import { bodyOf } from './body.ts';
 import { flagsOf, noHold, revisionAt, shownKey, unknownLease } from './key-texts.ts';
 import { BadRequest } from './parameters.ts';
-import { leaseOf } from './sessions.ts';
+import { leaseOf } from './session-paths.ts';
 import { recordsSubject } from './table-subject.ts';
 import { repeated } from './repeated.ts';
 import type { Waiting } from './waiting.ts';
@@ -29,7 +29,7 @@ export interface KeysOptions {
 }
 
 /** Settings as Consul's clients read and write them: `kv/`. */
-export class Keys implements Area {
+export class KeyPaths implements Area {
   readonly #options: KeysOptions;
   readonly #waiting: Waiting;
 

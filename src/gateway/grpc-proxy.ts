@@ -15,7 +15,7 @@ const { NGHTTP2_INTERNAL_ERROR } = constants;
 /** Replaced, or for the gateway alone. */
 const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, serviceKey];
 
-export interface GrpcServerOptions {
+export interface GrpcProxyOptions {
   /** Knows callers and services. */
   readonly server: GatewayServer;
   readonly calls: ReadonlyMap<string, GrpcCalls>;
@@ -23,10 +23,10 @@ export interface GrpcServerOptions {
 }
 
 /** Passes gRPC calls on to instances, and answers back. Messages are not looked at. */
-export class GrpcServer {
-  readonly #options: GrpcServerOptions;
+export class GrpcProxy {
+  readonly #options: GrpcProxyOptions;
 
-  constructor(options: GrpcServerOptions) {
+  constructor(options: GrpcProxyOptions) {
     this.#options = options;
   }
 
