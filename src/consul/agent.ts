@@ -7,7 +7,7 @@ import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
 import { type AgentCaller, type Registrations, Unknown } from './registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
-import { type Check, datacenter, entryOf, isOfService, type Service, type ServiceEntry } from './shapes.ts';
+import { type Check, isOfService, sample, type Service, type ServiceEntry } from './shapes.ts';
 import type { Status, WrittenNode } from './written.ts';
 
 export interface AgentParts {
@@ -87,7 +87,6 @@ export class Agent implements Area {
   async #register(asked: Asked): Promise<Answer> {
     need('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
-    await this.#parts.registrations.ready();
     const by = this.#agentOf(asked);
     const replacesChecks = asked.parameters.flag('replace-existing-checks');
     const definition = { fields, namespace: asked.namespace, node: by.own, isOfAgent: true, replacesChecks };
@@ -198,16 +197,13 @@ export class Agent implements Area {
   }
 }
 
-/** Has every field that a filter may name. */
-const sample = entryOf({ spec: { service: 'any', id: 'any' } }, false, () => 1);
-
 type AgentService = Omit<Service, 'CreateIndex' | 'ModifyIndex' | 'TaggedAddresses'> & { readonly Datacenter: string };
 
 /** As an agent shows it, which knows nothing of indexes. */
-function serviceOf({ Service: service }: ServiceEntry): AgentService {
+function serviceOf({ Node: node, Service: service }: ServiceEntry): AgentService {
   const { CreateIndex: _, ModifyIndex: __, TaggedAddresses: tagged, ...shown } = service;
   const isTagged = Object.keys(tagged).length > 0;
-  return { ...shown, ...(isTagged ? { TaggedAddresses: tagged } : {}), Datacenter: datacenter };
+  return { ...shown, ...(isTagged ? { TaggedAddresses: tagged } : {}), Datacenter: node.Datacenter };
 }
 
 /** Why something goes into maintenance. Undefined: it comes back. */

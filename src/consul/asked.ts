@@ -1,13 +1,14 @@
 import type { IncomingMessage } from 'node:http';
 import type { Caller } from '../api/types.ts';
 import type { Parameters } from './parameters.ts';
-import { datacenter } from './shapes.ts';
 
 /** One request, with its caller. */
 export interface Asked {
   readonly parameters: Parameters;
   readonly caller: Caller;
   readonly namespace: string;
+  /** The name of this cluster. */
+  readonly datacenter: string;
   readonly request: IncomingMessage;
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
@@ -72,8 +73,8 @@ export function need(method: 'GET' | 'PUT', { request }: Asked): void {
 }
 
 /** @throws Failed for another one than this cluster. '': this one. */
-export function checkDatacenter(name: string): void {
-  if (name !== '' && name !== datacenter) throw new Failed('No path to datacenter');
+export function checkDatacenter(name: string, own: string): void {
+  if (name !== '' && name.toLowerCase() !== own) throw new Failed('No path to datacenter');
 }
 
 export function isRead({ request: { method } }: Asked): boolean {

@@ -7,16 +7,7 @@ import { BadRequest } from './parameters.ts';
 import type { Registered } from './registered.ts';
 import type { Registrations } from './registrations.ts';
 import { nodeTest, type ServiceReads } from './service-reads.ts';
-import {
-  catalogOf,
-  datacenter,
-  entryOf,
-  isOfService,
-  type Node,
-  nodeOf,
-  type Service,
-  type ServiceEntry,
-} from './shapes.ts';
+import { catalogOf, isOfService, type Node, sample, type Service, type ServiceEntry } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
 import { nodeService, type WrittenNode } from './written.ts';
 
@@ -28,11 +19,6 @@ export interface CatalogParts {
 }
 
 const bodyBytesMax = 512 * 1024;
-/** They have every field that a filter may name. */
-const {
-  Checks: [sampleCheck],
-  Service: sampleService,
-} = entryOf({ spec: { service: 'any', id: 'any' } }, false, () => 1);
 
 /** All nodes with their services: `catalog/`. */
 export class CatalogPaths implements Area {
@@ -56,7 +42,7 @@ export class CatalogPaths implements Area {
   /** Checks of a node, and of the services on it. */
   async checksOnNode(asked: Asked, name: string): Promise<Answer> {
     const index = await this.#untilChanged(asked);
-    const filter = filterFor(asked.parameters, sampleCheck);
+    const filter = filterFor(asked.parameters, sample.Checks[0]);
     const all = (await this.#entriesOn(asked, name)).flatMap(({ Checks: checks }) => checks);
     // Each service brings the check of its machine.
     return { index, body: [...new Map(all.map((check) => [check.CheckID, check])).values()].filter(filter) };
@@ -71,7 +57,7 @@ export class CatalogPaths implements Area {
     const { services } = this.#parts;
     switch (kind) {
       case 'datacenters':
-        return async () => ({ body: [datacenter] });
+        return async ({ datacenter }) => ({ body: [datacenter] });
       case 'services':
         return (asked) => services.services(asked);
       case 'service/':
@@ -101,7 +87,7 @@ export class CatalogPaths implements Area {
     const [first] = entries;
     if (first === undefined) return { index, body: absent };
     const services = entries.filter(isOfService).map(({ Service: service }) => service);
-    const filter = filterFor(asked.parameters, sampleService);
+    const filter = filterFor(asked.parameters, sample.Service);
     return { index, body: { Node: first.Node, Services: shownAs(services.filter(filter)) } };
   }
 
@@ -113,7 +99,7 @@ export class CatalogPaths implements Area {
     const named = services.own(firsts, asked.caller).map(({ Node: node }) => node);
     const nodes = new Map([...named, ...members.nodes(asked)].map((node) => [node.Node, node]));
     const hasMeta = nodeTest(asked.parameters);
-    const filter = filterFor(asked.parameters, nodeOf('', '', 1));
+    const filter = filterFor(asked.parameters, sample.Node);
     return [...nodes.values()]
       .filter(hasMeta)
       .filter(filter)
@@ -192,9 +178,9 @@ export class CatalogPaths implements Area {
     return { body: true };
   }
 
-  async #fieldsOf({ request }: Asked): Promise<Fields> {
+  async #fieldsOf({ datacenter, request }: Asked): Promise<Fields> {
     const fields = await fieldsOf(request, bodyBytesMax);
-    checkDatacenter(fields.text('Datacenter'));
+    checkDatacenter(fields.text('Datacenter'), datacenter);
     return fields;
   }
 

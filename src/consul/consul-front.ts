@@ -24,6 +24,7 @@ import { KeyPaths, type KeysOptions } from './key-paths.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { BadRequest, Parameters } from './parameters.ts';
 import { Registrations, type RegistrationsOptions, Unknown } from './registrations.ts';
+import { untilStarted } from './repeated.ts';
 import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
 import { SessionPaths } from './session-paths.ts';
 import { Transactions } from './transactions.ts';
@@ -45,6 +46,7 @@ export class ConsulFront {
   readonly #options: ConsulOptions;
   /** By the first word of their paths. */
   readonly #areas: ReadonlyMap<string, Area>;
+  #hasStarted = false;
 
   constructor(options: ConsulOptions) {
     this.#options = options;
@@ -71,9 +73,17 @@ export class ConsulFront {
     request.socket.once('close', leave);
     try {
       const parameters = new Parameters(request);
-      const caller = await this.#options.callerOf(request, givenToken(request));
-      const asked = { parameters, caller, namespace: namespaceOf(parameters), request, signal: gone.signal };
       const [area = '', ...rest] = parameters.path.split('/');
+      const { clock, datacenter, replica } = this.#options;
+      // Those who ask for the status, or for stale answers, want to know at once.
+      if (!this.#hasStarted && area !== 'status' && !parameters.isStale) {
+        this.#hasStarted = await untilStarted(replica, clock);
+      }
+      const caller = await this.#options.callerOf(request, givenToken(request));
+      checkDatacenter(parameters.text('dc'), datacenter);
+      // Consul Enterprise has namespaces too.
+      const namespace = checkedNamespace('ns', parameters.text('ns'));
+      const asked = { parameters, caller, datacenter, namespace, request, signal: gone.signal };
       const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
       if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
         throw new Unknown(`Consul has no path /v1/${parameters.path}`);
@@ -152,12 +162,6 @@ function partsOf(path: string): readonly [kind: string | undefined, name: string
 
 function isPieces(body: unknown): body is AsyncIterable<string> {
   return typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
-}
-
-/** Consul Enterprise calls it `ns`. */
-function namespaceOf(parameters: Parameters): string {
-  checkDatacenter(parameters.text('dc'));
-  return checkedNamespace('ns', parameters.text('ns'));
 }
 
 const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {

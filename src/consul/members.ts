@@ -2,19 +2,12 @@ import type { Access } from '../auth/access.ts';
 import type { Replica } from '../replica/types.ts';
 import { type Answer, type Area, type Asked, need } from './asked.ts';
 import type { RegisteredInstances } from './registered.ts';
-import {
-  consulVersion,
-  datacenter,
-  entryOf,
-  type Node,
-  nodeOf,
-  type ServiceEntry,
-  uuidOf,
-  withRecord,
-} from './shapes.ts';
+import { consulVersion, entryOf, type Node, nodeOf, type ServiceEntry, uuidOf, withRecord } from './shapes.ts';
 
 export interface MembersOptions {
   readonly access: Access;
+  /** The name of the cluster. */
+  readonly datacenter: string;
   readonly replica: Replica;
   readonly registered: Pick<RegisteredInstances, 'recordOf'>;
   /** Of Rollcall. */
@@ -57,7 +50,10 @@ export class Members implements Area {
       const instance = { spec: { service: 'consul', id: 'consul', endpoints: [{ port: 8_300 }] } };
       const at = { name: node.Node, address: node.Address };
       const written = { id: 'consul', node: at, agent: true, isAtNode: true, checks: [] } as const;
-      return { ...entryOf(instance, true, () => node.ModifyIndex, written), Node: node };
+      return {
+        ...entryOf(instance, true, { datacenter: node.Datacenter, at: () => node.ModifyIndex }, written),
+        Node: node,
+      };
     });
   }
 
@@ -65,7 +61,7 @@ export class Members implements Area {
   agents(asked: Asked): readonly object[] {
     const isWide = asked.parameters.has('wan');
     return this.nodes(asked).map((node) =>
-      agentOf({ ...node, Node: isWide ? `${node.Node}.${datacenter}` : node.Node }),
+      agentOf({ ...node, Node: isWide ? `${node.Node}.${node.Datacenter}` : node.Node }),
     );
   }
 
@@ -76,7 +72,7 @@ export class Members implements Area {
 
   /** What an agent says of itself. */
   self(asked: Asked): object {
-    const { replica, version } = this.#options;
+    const { datacenter, replica, version } = this.#options;
     const { memberId } = replica;
     const own = this.nodes(asked).find(({ Node: name }) => name === memberId);
     return {
@@ -103,13 +99,17 @@ export class Members implements Area {
   }
 
   #nodes(): readonly Node[] {
-    const { members } = this.#options.replica.admin.membership();
+    const { datacenter, replica } = this.#options;
+    const { members } = replica.admin.membership();
     const meta = { 'consul-network-segment': '', 'consul-version': consulVersion };
-    return members.map(({ memberId, peerAddress }) => ({ ...nodeOf(memberId, hostOf(peerAddress), 1), Meta: meta }));
+    return members.map(({ memberId, peerAddress }) => ({
+      ...nodeOf(memberId, hostOf(peerAddress), 1, datacenter),
+      Meta: meta,
+    }));
   }
 }
 
-function agentOf({ Address: address, Node: name }: Node): object {
+function agentOf({ Address: address, Datacenter: datacenter, Node: name }: Node): object {
   return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'consul', dc: datacenter }, Status: 1 };
 }
 

@@ -1,4 +1,5 @@
 import { serviceTarget } from '../api/allowed-commands.ts';
+import { needFeature } from '../api/caught-up.ts';
 import { checkSpec } from '../api/parse-spec.ts';
 import type { TrafficApi } from '../api/traffic-types.ts';
 import type { Caller, RegistryApi } from '../api/types.ts';
@@ -22,7 +23,7 @@ import {
   specOf,
   withChecks,
 } from './registration.ts';
-import { awaitFeature, repeated } from './repeated.ts';
+import { repeated } from './repeated.ts';
 import { nodeService, type Status, type Written, type WrittenNode, writtenIn } from './written.ts';
 
 export interface RegistrationsOptions {
@@ -90,8 +91,8 @@ export class Registrations {
 
   /** Nothing is written if the same is there already. */
   async register(definition: Definition, { caller, signal }: Calling): Promise<void> {
-    const { registry } = this.#options;
-    await this.ready();
+    const { registry, replica } = this.#options;
+    await needFeature(replica, 'service', 'several-checks');
     const asked = specOf(definition, undefined);
     const name = nameOf(asked);
     this.#checkRight(name, caller);
@@ -180,14 +181,10 @@ export class Registrations {
     return nameOf(specOf(definition, undefined));
   }
 
-  /** Resolves when the cluster takes registrations. */
-  ready(): Promise<void> {
-    return awaitFeature(this.#options.replica, this.#options.clock, 'service', 'several-checks');
-  }
-
   /** Everything that was registered before the call is known. */
   async caughtUp(signal: AbortSignal): Promise<void> {
-    await this.#options.replica.readBarrier();
+    const { clock, replica } = this.#options;
+    await repeated(() => replica.readBarrier(), clock);
     await this.registered.whole(signal);
   }
 

@@ -1,7 +1,6 @@
 import { needFeature } from '../api/caught-up.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
-import type { Feature } from '../base/feature-levels.ts';
 import type { Replica } from '../replica/types.ts';
 
 /** The leader has failed, perhaps after it took the change. */
@@ -35,7 +34,16 @@ export async function repeated<T>(
   }
 }
 
-/** Resolves when the cluster can do this. Programs that start with it may ask for it only once. */
-export function awaitFeature(replica: Replica, clock: Clock, field: string, feature: Feature): Promise<void> {
-  return repeated(() => needFeature(replica, field, feature), clock, starting);
+/**
+ * Waits for a member and a cluster that start: programs that start with them may call only once.
+ *
+ * @returns False: they are not ready yet, and the call itself will say why.
+ */
+export function untilStarted(replica: Replica, clock: Clock): Promise<boolean> {
+  const check = async (): Promise<boolean> => {
+    replica.assertServing();
+    await needFeature(replica, '', 'key-sessions');
+    return true;
+  };
+  return repeated(check, clock, starting).catch(() => false);
 }

@@ -17,7 +17,7 @@ import { BadRequest, type Parameters } from './parameters.ts';
 import type { RegisteredInstances } from './registered.ts';
 import { SharedAnswers } from './shared-answers.ts';
 import { ServiceTags } from './service-tags.ts';
-import { type Check, catalogOf, entryOf, type Node, type ServiceEntry } from './shapes.ts';
+import { type Check, catalogOf, entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
 import { type Instance, nodeService, writtenIn } from './written.ts';
 
@@ -25,6 +25,7 @@ export interface ServiceReadsOptions {
   readonly access: Access;
   readonly clock: Clock;
   readonly counts: Pick<ServiceCounts, 'follow'>;
+  readonly datacenter: string;
   readonly members: Members;
   readonly registered: RegisteredInstances;
   readonly replica: Replica;
@@ -39,13 +40,15 @@ const checkStatuses: ReadonlySet<string> = new Set(['any', 'passing', 'warning',
 export class ServiceReads {
   readonly #options: ServiceReadsOptions;
   readonly #waiting: Waiting;
+  readonly #site: Site;
   readonly #tags: ServiceTags;
   readonly #shared: SharedAnswers;
 
   constructor(options: ServiceReadsOptions, waiting: Waiting) {
     this.#options = options;
     this.#waiting = waiting;
-    const { clock, replica } = options;
+    const { clock, datacenter, replica } = options;
+    this.#site = { datacenter, at: (revision) => waiting.at(revision) };
     this.#shared = new SharedAnswers(clock);
     this.#tags = new ServiceTags(() => replica.state, clock);
     replica.onReplaced(() => this.#tags.clear());
@@ -206,12 +209,9 @@ export class ServiceReads {
     const namespace = instance.spec?.namespace || 'default';
     const node = written && this.#options.registered.recordOf(namespace, written.node.name);
     const seen = node === undefined ? written : written && { ...written, node };
-    return entryOf(instance, isOffered, (revision) => this.#waiting.at(revision), seen);
+    return entryOf(instance, isOffered, this.#site, seen);
   }
 }
-
-/** Has every field that a filter may name. */
-const sample = entryOf({ spec: { service: 'any', id: 'any' } }, false, () => 1);
 
 /** What `?node-meta=KEY:VALUE` asks for, which may be there several times. */
 export function nodeTest(parameters: Parameters): (node: Pick<Node, 'Meta'>) => boolean {

@@ -1,6 +1,6 @@
+import { needFeature } from '../api/caught-up.ts';
 import type { FollowedReplica } from '../api/change-or-time.ts';
 import type { KeysApi } from '../api/keys-api.ts';
-import type { Clock } from '../base/clock.ts';
 import { type KeySession, keySessionsScope, type OpenedKeySession } from '../state-machine/key-sessions.ts';
 import { type Answer, type Area, type Asked, Failed, need } from './asked.ts';
 import { bodyOf, Fields } from './body.ts';
@@ -8,12 +8,10 @@ import { parseJson } from './json-text.ts';
 import type { Members } from './members.ts';
 import { BadRequest, durationMs } from './parameters.ts';
 import type { RegisteredInstances } from './registered.ts';
-import { awaitFeature } from './repeated.ts';
 import { recordsSubject } from './table-subject.ts';
 import type { Waiting } from './waiting.ts';
 
 export interface SessionsOptions {
-  readonly clock: Clock;
   readonly keys: KeysApi;
   readonly members: Pick<Members, 'has'>;
   readonly registered: Pick<RegisteredInstances, 'onNode' | 'whole' | 'withCheck'>;
@@ -91,8 +89,8 @@ export class SessionPaths implements Area {
   }
 
   async #open({ caller, namespace, request, signal }: Asked): Promise<string> {
-    const { clock, replica } = this.#options;
-    await awaitFeature(replica, clock, 'session', 'key-sessions');
+    const { replica } = this.#options;
+    await needFeature(replica, 'session', 'key-sessions');
     const body = await bodyOf(request, bounds.bodyBytesMax);
     const fields = new Fields(body.length === 0 ? {} : (parseJson(body) ?? {}), '');
     const behavior = fields.text('Behavior');

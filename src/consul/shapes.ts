@@ -11,9 +11,6 @@ import {
   writtenIn,
 } from './written.ts';
 
-/** The name of the cluster, where Consul has several. */
-export const datacenter = 'dc1';
-
 /** Consul's clients compare it to know what a server can do. */
 export const consulVersion = '1.14.11';
 
@@ -80,8 +77,16 @@ export interface ServiceEntry {
   readonly Checks: readonly Check[];
 }
 
+/** The cluster that answers. */
+export interface Site {
+  /** Its name. */
+  readonly datacenter: string;
+  /** The index of a revision. */
+  at(revision: number): number;
+}
+
 /** Consul knows a service by the machine it runs on. Here, each address stands for one. */
-export function nodeOf(name: string, address: string, index: number): Node {
+export function nodeOf(name: string, address: string, index: number, datacenter: string): Node {
   return {
     ID: uuidOf(`node ${name}`),
     Node: name,
@@ -122,16 +127,16 @@ export function uuidOf(text: string): string {
 export function entryOf(
   instance: Instance,
   isOffered: boolean,
-  indexOf: (revision: number) => number,
+  site: Site,
   written: Written | undefined = writtenIn(instance),
 ): ServiceEntry {
   const { meta, spec } = instance;
   const [main, ...others] = spec?.endpoints ?? [];
   const address = main?.address ?? '';
-  const CreateIndex = indexOf(Number(meta?.createRevision ?? 0));
-  const ModifyIndex = indexOf(Number(meta?.modifyRevision ?? 0));
+  const CreateIndex = site.at(Number(meta?.createRevision ?? 0));
+  const ModifyIndex = site.at(Number(meta?.modifyRevision ?? 0));
   const { node: place = { name: address, address } } = written ?? {};
-  const node = withRecord(nodeOf(place.name, place.address, CreateIndex), place);
+  const node = withRecord(nodeOf(place.name, place.address, CreateIndex, site.datacenter), place);
   const service: Service = {
     ...(written?.kind === undefined ? {} : { Kind: written.kind }),
     ID: written?.id ?? spec?.id ?? '',
@@ -251,6 +256,9 @@ function seenChecks({ condition, spec }: Instance, service: Service, written: Wr
       : [];
   return [...agent, ...checks, ...drained];
 }
+
+/** Has every field that a filter may name. */
+export const sample = entryOf({ spec: { service: 'any', id: 'any' } }, false, { datacenter: '', at: () => 1 });
 
 /** Not the record of a node. */
 export function isOfService({ Service: service }: ServiceEntry): boolean {

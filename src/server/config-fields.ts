@@ -99,12 +99,21 @@ function isUnquoted(value: unknown): boolean {
 
 const idPattern = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
 
-export function memberId() {
+/** A text of some form. */
+export function matching(pattern: RegExp, instead: string) {
   return leaf((value): string | WrongValue => {
-    if (typeof value === 'string' && idPattern.test(value)) return value;
-    if (isUnquoted(value)) return new WrongValue(needsQuotes);
-    return refused(value, 'write 1 to 64 of a-z, 0-9 and "-", without "-" at either end, such as "a"');
+    if (typeof value === 'string' && pattern.test(value)) return value;
+    return isUnquoted(value) ? new WrongValue(needsQuotes) : refused(value, instead);
   });
+}
+
+export function memberId() {
+  return matching(idPattern, 'write 1 to 64 of a-z, 0-9 and "-", without "-" at either end, such as "a"');
+}
+
+/** As Consul allows it for a datacenter. */
+export function clusterName() {
+  return matching(/^[a-z0-9_-]{1,64}$/, 'write 1 to 64 of a-z, 0-9, "_" and "-", such as "eu-west"');
 }
 
 export function directory() {

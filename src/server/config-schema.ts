@@ -9,6 +9,7 @@ import { watchBounds } from '../watch/watch-bounds.ts';
 import {
   byteCount,
   choice,
+  clusterName,
   directory,
   duration,
   entryName,
@@ -71,6 +72,7 @@ export const configSchema = z.strictObject({
       tooMany: `has more than ${webNamesMax} names; clients can use the address of a member`,
     }).default([]),
   }),
+  clusterName: clusterName().default('dc1'),
   join: listOf(reachableAddress(), {
     other: 'write a list of addresses for clients, such as ["127.0.0.1:7410"]',
     max: joinMax,

@@ -23,6 +23,7 @@ export interface ConfiguredMember {
 /** The settings of one member, complete and checked; cluster-configs/ says what each means. */
 export interface MemberConfig {
   readonly memberId: string;
+  readonly clusterName: string;
   /** Absolute. */
   readonly dataDirectory: string;
   readonly initialMembers: readonly ConfiguredMember[];

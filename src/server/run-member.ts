@@ -298,6 +298,7 @@ class MemberRun {
       member,
       jwt: this.#jwt,
       version: this.#options.version,
+      clusterName: this.#config.clusterName,
       isOwnName: ownNames(this.#config, this.#tls?.source),
     });
     this.#web.push(server);

@@ -23,6 +23,7 @@ export interface WebServerOptions {
   readonly member: Pick<Member, 'access' | 'calls' | 'config' | 'keys' | 'registry' | 'replica' | 'traffic' | 'view'>;
   /** Of Rollcall. */
   readonly version: string;
+  readonly clusterName: string;
   readonly clock: Clock;
   /** Undefined: no TLS. */
   readonly tls: ClientTlsOptions | undefined;
@@ -37,7 +38,8 @@ export interface WebServerOptions {
 const connectionsMax = 6_000;
 
 /** The HTTP port `listen.web`: what it shows of services depends on the rights of the caller. */
-export function webServer({ member, clock, tls, jwt, isOwnName, onError, version }: WebServerOptions): HttpServer {
+export function webServer(options: WebServerOptions): HttpServer {
+  const { member, clock, clusterName, tls, jwt, isOwnName, onError, version } = options;
   const { access, config, keys, registry, replica, traffic, view } = member;
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
@@ -81,6 +83,7 @@ export function webServer({ member, clock, tls, jwt, isOwnName, onError, version
         clock,
         config,
         counts,
+        datacenter: clusterName,
         keys,
         registry,
         replica,

@@ -2,13 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { filterOf } from '../../src/consul/filter.ts';
 import { BadRequest } from '../../src/consul/parameters.ts';
-import { entryOf } from '../../src/consul/shapes.ts';
+import { entryOf, sample } from '../../src/consul/shapes.ts';
 
 const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
 const metadata = { version: '2', 'a.b': 'c' };
 const spec = { service: 'web', id: 'web-1', endpoints, tags: ['v1', 'primary'], metadata };
-const entry = entryOf({ spec }, true, () => 7);
-const sample = entryOf({ spec: { service: 'web' } }, false, () => 1);
+const entry = entryOf({ spec }, true, { datacenter: 'dc1', at: () => 7 });
 
 describe('?filter', () => {
   it.each([

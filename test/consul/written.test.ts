@@ -34,7 +34,7 @@ describe('what clients of Consul have registered', () => {
     ];
     for (const each of wrong) {
       const spec = { service: 'web', id: 'own', consul: JSON.stringify({ ...written, ...each }) };
-      expect([each, entryOf({ spec }, true, () => 1).Service.ID]).toEqual([each, 'own']);
+      expect([each, entryOf({ spec }, true, { datacenter: 'dc1', at: () => 1 }).Service.ID]).toEqual([each, 'own']);
     }
   });
 });

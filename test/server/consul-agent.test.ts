@@ -217,19 +217,24 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await call('GET', 'catalog/node/nothing')).toEqual({ status: 200, body: null });
   });
 
-  it('is taken while its member still starts: many programs register only once', async () => {
+  it('is taken while its member still starts, as is every other call: many programs call only once', async () => {
     const first = await freeRow(4);
     const starting = startDev(first);
     const at = `http://127.0.0.1:${first + 3}/v1`;
-    const body = JSON.stringify({ Name: 'early', Port: 80 });
-    const register = (): Promise<number | undefined> =>
-      fetch(`${at}/agent/service/register`, { method: 'PUT', body }).then(
-        ({ status }) => status,
-        () => undefined,
-      );
-    let status: number | undefined;
-    await expect.poll(async () => (status = await register()), { timeout: 30_000, interval: 10 }).toBeDefined();
-    expect(status).toBe(200);
+    const firstStatus = async (path: string, body: object): Promise<number | undefined> => {
+      let status: number | undefined;
+      const put = async (): Promise<number | undefined> =>
+        (status = (await fetch(`${at}/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status);
+      await expect.poll(put, { timeout: 30_000, interval: 10 }).toBeDefined();
+      return status;
+    };
+    const statuses = await Promise.all([
+      firstStatus('agent/service/register', { Name: 'early', Port: 80 }),
+      firstStatus('catalog/register', { Node: 'other', Address: '127.0.0.2' }),
+      firstStatus('kv/early', {}),
+      firstStatus('session/create', {}),
+    ]);
+    expect(statuses).toEqual([200, 200, 200, 200]);
     expect(await (await fetch(`${at}/catalog/node/dev`)).json()).toMatchObject({ Services: { early: { Port: 80 } } });
     await (await starting).process.kill();
   });

@@ -1,7 +1,11 @@
 // Consul's interface on the port `listen.web` of a real member.
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../src/client/client.ts';
 import { devDocument, type RollcallProcess, startDev } from '../cli/rollcall-process.ts';
+import { planMembers, ProcessCluster } from '../kit/processes/process-cluster.ts';
 
 let dev: RollcallProcess;
 let url: string;
@@ -170,4 +174,22 @@ describe("Consul's interface", () => {
     expect(await get('status/leader')).toMatchObject({ status: 200, body: '127.0.0.1:8300' });
     expect((await get('agent/self')).body).toMatchObject({ Config: { Datacenter: 'dc1', NodeName: 'dev' } });
   });
+});
+
+it('shows the name of the cluster as its datacenter, and knows no other', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-datacenter-'));
+  const members = await planMembers(1, true);
+  const cluster = new ProcessCluster({ directory, members, extraConfiguration: 'clusterName: eu-west' });
+  onTestFinished(async () => {
+    await cluster.stop();
+    rmSync(directory, { recursive: true });
+  });
+  cluster.startAll();
+  await cluster.whole(30_000);
+  const ask = (path: string): Promise<Response> => fetch(`http://127.0.0.1:${members[0]?.web}/v1/${path}`);
+  expect(await (await ask('catalog/datacenters')).json()).toEqual(['eu-west']);
+  expect(await (await ask('health/service/consul?dc=eu-west')).json()).toMatchObject([
+    { Node: { Datacenter: 'eu-west' } },
+  ]);
+  expect((await ask('catalog/services?dc=dc1')).status).toBe(500);
 });
