@@ -3,6 +3,7 @@ import { checkKey, checkKeyPrefix } from '../api/key-checks.ts';
 import type { ConfigApi, KeyName } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
 import type { Caller } from '../api/types.ts';
+import type { Access } from '../auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { type ConfigKey, configScope } from '../state-machine/config-table.ts';
 import { type KeyStep, ownKeys } from '../state-machine/key-steps.ts';
@@ -22,6 +23,7 @@ const pageSize = 1_000;
 const deletedAtOnce = 64;
 
 export interface KeysOptions {
+  readonly access: Access;
   readonly clock: Clock;
   readonly config: Pick<ConfigApi, 'get' | 'list'>;
   readonly keys: KeysApi;
@@ -105,7 +107,7 @@ export class KeyPaths implements Area {
   }
 
   async #delete({ key, namespace }: KeyName, { caller, parameters }: Asked): Promise<boolean> {
-    const { keys } = this.#options;
+    const { access, keys } = this.#options;
     const isAny = !parameters.has('cas');
     if (!parameters.has('recurse')) {
       const step: KeyStep = isAny
@@ -114,6 +116,8 @@ export class KeyPaths implements Area {
       return (await keys.make({ namespace, steps: [step] }, caller)).failures.length === 0;
     }
     if (!isAny) throw new BadRequest('Conflicting flags: choose one of cas, recurse');
+    // Otherwise the caller would delete the keys that it sees, and take the others for gone.
+    access.check('ConfigTxn', caller, () => [`${namespace}/${key}*`]);
     const names = (await this.#read({ key, namespace }, true, caller)).map((each) => each.key);
     for (let at = 0; at < names.length; at += deletedAtOnce) {
       const some = names.slice(at, at + deletedAtOnce);

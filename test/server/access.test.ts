@@ -415,6 +415,15 @@ it('sessions and transactions of Consul are checked key by key, and a session be
   const refused: readonly (readonly [...Parameters<typeof call>])[] = [
     ['reader', 'PUT', 'session/create'],
     ['reader', 'GET', 'session/list'],
+    ['reader', 'GET', `session/info/${id}`],
+    ['reader', 'GET', 'session/node/a'],
+    ['keys', 'GET', 'kv/db/a'],
+    ['keys', 'GET', 'kv/db/a?raw'],
+    ['keys', 'PUT', 'kv/db/a'],
+    ['keys', 'PUT', 'kv/db/a?cas=0'],
+    ['keys', 'PUT', `kv/db/leader?release=${id}`],
+    ['keys', 'DELETE', 'kv/db/a'],
+    ['keys', 'DELETE', 'kv/?recurse'],
     ['keys', 'PUT', `kv/db/leader?acquire=${id}`],
     ['keys', 'PUT', 'txn', [{ KV: own }, { KV: foreign }]],
     ['keys', 'PUT', 'txn', [{ KV: own }, { KV: { ...foreign, Verb: 'check-not-exists' } }]],
@@ -428,6 +437,7 @@ it('sessions and transactions of Consul are checked key by key, and a session be
   expect(await statusOf('keys', 'GET', 'kv/web/own')).toBe(404);
   const undone = { Verb: 'delete-tree', Key: 'web/own' };
   expect(await statusOf('keys', 'PUT', 'txn', [{ KV: own }, { KV: undone }])).toBe(200);
+  expect(await statusOf('keys', 'DELETE', 'kv/web/own/?recurse')).toBe(200);
   expect(await statusOf('keys', 'PUT', `session/renew/${id}`)).toBe(200);
   expect(await call('root', 'PUT', `session/destroy/${id}`)).toEqual([200, 'true']);
   expect(await call('keys', 'GET', 'session/list')).toEqual([200, '[]']);

@@ -80,8 +80,12 @@ it("each path of Consul's interface asks for the rights of its services", async 
   for (const path of ['agent/service/secret', 'agent/health/service/id/secret', 'agent/health/service/name/db']) {
     expect([path, await statusOf('web', 'GET', path)]).toEqual([path, 404]);
   }
-  for (const path of ['agent/self', 'agent/members', 'status/peers']) {
+  for (const path of ['agent/self', 'agent/members', 'status/peers', 'catalog/connect/db', 'health/connect/db']) {
     expect([path, await statusOf('none', 'GET', path)]).toEqual([path, 403]);
+  }
+  // Consul tells these to everybody too, and health checks of programs rely on it.
+  for (const path of ['status/leader', 'catalog/datacenters']) {
+    expect([path, await statusOf('none', 'GET', path)]).toEqual([path, 200]);
   }
   expect(await statusOf('root', 'PUT', 'agent/service/deregister/secret')).toBe(200);
   expect(await statusOf('root', 'PUT', 'catalog/deregister', node)).toBe(200);
