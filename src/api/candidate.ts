@@ -1,4 +1,5 @@
-import { type Choosable, idHashOf } from '../base/choose-instances.ts';
+import { type Choosable, copyLasting, idHashOf } from '../base/choose-instances.ts';
+import { syncKey } from '../base/copy-marks.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import { metaOf, placeOf, specOf, statusOf, storedConditionOf } from '../state-machine/view-codec.ts';
 import type { ResolvedEndpoint } from './traffic-types.ts';
@@ -16,6 +17,9 @@ export interface WantedEndpoint {
 
 /** Of InstanceSpec: a client of Consul has registered it. */
 const consulField = 13;
+const metadataField = 8;
+/** How an entry of the metadata begins if it marks a copy. */
+const copyMark = Buffer.from([0x0a, syncKey.length, ...Buffer.from(syncKey)]);
 /** Of an instance that reports none. */
 const defaultWeight = 100;
 
@@ -27,11 +31,13 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   let weight = defaultWeight;
   let endpoint: Endpoint | undefined;
   let isLasting = false;
+  let isCopy = false;
   while (reader.next()) {
     if (reader.field === consulField) isLasting = true;
     if (reader.field === 3) id = reader.string();
     else if (reader.field === 4 && endpoint === undefined) endpoint = readEndpoint(reader.message(), wanted);
     else if (reader.field === 6) weight = reader.uint();
+    else if (reader.field === metadataField) isCopy = marksCopy(reader.bytes()) || isCopy;
     else reader.skip();
   }
   if (endpoint === undefined) return undefined;
@@ -39,9 +45,13 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   const condition = storedConditionOf(view);
   const failure = condition?.failure ?? 0;
   const drained = condition?.drain !== undefined;
-  const lasting = isLasting ? metaOf(view).incarnation : undefined;
+  const lasting = isCopy ? copyLasting : isLasting ? metaOf(view).incarnation : undefined;
   const own = { id, idHash: idHashOf(id), weight, version, zone, status: statusOf(spec), lasting };
   return { ...own, failure, drained, ...endpoint };
+}
+
+function marksCopy(entry: Uint8Array): boolean {
+  return entry[1] === copyMark[1] && copyMark.equals(entry.subarray(0, copyMark.length));
 }
 
 type Endpoint = Pick<ResolvedEndpoint, 'name' | 'protocol' | 'address' | 'port'>;

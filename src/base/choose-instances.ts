@@ -19,7 +19,7 @@ export interface Choosable {
   readonly port?: number;
   /**
    * Set for a registration that does not end with its program, as those of Consul's clients: its incarnation. It does
-   * not count if a newer one, or one of another kind, has its address and port.
+   * not count if a newer one, or one of another kind, has its address and port. A copy has `copyLasting`.
    */
   readonly lasting?: number | undefined;
 }
@@ -42,6 +42,9 @@ export interface Wish {
   readonly seed: string;
   readonly countMax: number;
 }
+
+/** Below every incarnation: a copy does not count beside any original. */
+export const copyLasting = 0;
 
 const statusUp = 2;
 const wordRange = 2 ** 32;

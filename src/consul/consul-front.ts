@@ -103,9 +103,12 @@ export class ConsulFront {
 
   #page({ body, index, isWide = false, status = 200 }: Answer, parameters: Parameters): Page {
     const { replica } = this.#options;
+    const { clusterId, leader } = replica.status();
     const headers = {
+      // So that a sync notices if it is told to copy from its own cluster.
+      'X-Rollcall-Cluster': clusterId,
       ...(index === undefined ? {} : { 'X-Consul-Index': String(index) }),
-      'X-Consul-KnownLeader': String(replica.status().leader !== ''),
+      'X-Consul-KnownLeader': String(leader !== ''),
       'X-Consul-LastContact': String(parameters.has('stale') ? Math.min(Math.round(replica.ageMs()), 2 ** 31) : 0),
       'X-Consul-Effective-Consistency': parameters.has('stale') ? 'stale' : 'leader',
       // What a member has applied is always at hand.

@@ -1,4 +1,5 @@
 import { apiBounds } from '../api/bounds.ts';
+import { placedId } from '../base/placed-id.ts';
 import { rollcall } from '../gen/rollcall.js';
 import { Fields } from './body.ts';
 import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
@@ -74,7 +75,8 @@ export function specOf(
   const spec = {
     namespace,
     service: name.toLowerCase(),
-    id: instanceId(id, isOfAgent ? service.address : node.name),
+    // An id of Consul is unique on one machine only.
+    id: placedId(id, isOfAgent ? service.address : node.name),
     endpoints: [
       { name: ports[0]?.name ?? 'main', protocol: protocolOf(fields, checks), address: service.address, port },
       ...ports.slice(1).map((each) => ({ ...each, protocol: 'tcp', address: service.address })),
@@ -124,14 +126,6 @@ export function withChecks({ spec, written }: Registration, checks: readonly Def
 export function checksIn(spec: Spec, { checks }: Written): readonly DefinedCheck[] {
   const natives = [spec.check ?? [], spec.moreChecks ?? []].flat();
   return checks.map((written) => ({ written, native: isRun(written) ? natives.shift() : undefined }));
-}
-
-/** Ids of Consul may have any character, and are unique on one machine only. Those of Rollcall are printable. */
-export function instanceId(id: string, place: string): string {
-  const printable = Buffer.from(id)
-    .toString('latin1')
-    .replace(/[^!#$&-.0-?A-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
-  return `${printable}@${place}`;
 }
 
 function checksOf(fields: Fields, service: CheckedService): readonly DefinedCheck[] {

@@ -1,12 +1,13 @@
 import { setMaxListeners } from 'node:events';
 import { Balancer, type Outcome } from '../../balance/balancer.ts';
-import { callableSet, type Choosable, chooseInstances, idHashOf } from '../../base/choose-instances.ts';
+import { callableSet, type Choosable, chooseInstances } from '../../base/choose-instances.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
 import { checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
+import { choosableOf } from './choosable.ts';
 import type { FetchOptions, PickedEndpoint, PickOptions, ResolverOptions } from './resolver-types.ts';
 import { ServiceFetch } from './service-fetch.ts';
 import type { Instance, ResolvedEndpoint, SetChange, WatchedSetOptions } from '../types.ts';
@@ -26,8 +27,6 @@ interface Candidate extends Omit<Choosable, 'address' | 'port'>, ResolvedEndpoin
 }
 
 const rollRange = 2 ** 32;
-/** As rollcall.v1.InstanceStatus numbers them; each other status means that nobody should call the instance. */
-const status = { up: 2, other: 0xff };
 
 /**
  * Knows the instances of one service, and chooses one for each call without asking the registry. If the cluster cannot
@@ -282,24 +281,14 @@ function candidateOf(
   const wanted = prefer.find((name) => suitable.some((each) => each.protocol === name));
   const found = suitable.find((each) => wanted === undefined || each.protocol === wanted);
   if (found === undefined) return undefined;
-  const { condition, id, incarnation, version, weight, zone } = instance;
-  const { address, name, port } = found;
+  const { incarnation, version } = instance;
   return {
-    id,
-    address,
-    port,
-    name,
+    ...choosableOf(instance, found),
+    name: found.name,
     protocol: found.protocol,
     version,
-    weight,
-    zone,
     incarnation,
     instance,
-    status: instance.status === 'up' ? status.up : status.other,
-    failure: condition?.failure === undefined ? 0 : 1,
-    drained: condition?.drain !== undefined,
-    idHash: idHashOf(id),
-    lasting: instance.consul === undefined ? undefined : incarnation,
   };
 }
 

@@ -152,6 +152,14 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     return this.#ackedTo;
   }
 
+  /**
+   * `next` would resolve at once.
+   * @internal
+   */
+  get hasQueued(): boolean {
+    return this.#queue.size > 0;
+  }
+
   /** @internal */
   get hasFilter(): boolean {
     return this.#options.filter !== undefined;
