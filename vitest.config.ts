@@ -14,6 +14,7 @@ const slow = [
   'test/client/session-cluster.test.ts',
   'test/cli/rolling-restart.test.ts',
   'test/gateway/{foreign,http}-clients.test.ts',
+  'test/sync/real-servers.test.ts',
   'test/transport/tls.test.ts',
 ];
 /** Tests of the test kit, of scripts and of the examples. */

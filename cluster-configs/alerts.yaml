@@ -106,6 +106,17 @@ groups:
         labels: { severity: warning }
         annotations: { summary: No member reports metrics of services. The alerts on services do not work. }
 
+  # By the metrics of `rollcall sync`.
+  - name: rollcall-sync
+    rules:
+      - alert: RollcallSyncStale
+        expr: |
+          min by (registry, direction) (rollcall_sync_age_seconds) > 120
+            or (max by (registry) (max_over_time(rollcall_sync_active[1d])) unless max by (registry) (rollcall_sync_active == 1))
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "The copies from or to {{ $labels.registry }} are not kept current. `rollcall sync status` says why." }
+
   # By the metrics of gateways.
   - name: rollcall-gateway
     rules:

@@ -33,9 +33,8 @@ const withoutMember: Plugin = {
   name: 'without-member',
   setup: (build) => {
     const server = 'config|config-schema|former-state|member-rules|restored-content|run-member|stopped-member';
-    const late = new RegExp(
-      `/(?:server/(?:${server})|gateway/\\w[\\w-]*|authority|snapshot-content|restoration)\\.ts$`,
-    );
+    const others = 'sync/(?:config|once|run-sync)|authority|snapshot-content|restoration';
+    const late = new RegExp(`/(?:server/(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
     build.onResolve({ filter: late }, ({ path }) => ({ path: path.replace(/\.ts$/, '.js'), external: true }));
   },
 };

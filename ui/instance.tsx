@@ -1,3 +1,4 @@
+import { originOf } from '../src/base/copy-marks.ts';
 import { formatAge } from '../src/base/duration.ts';
 import { coveredText } from '../src/cli/output/callable-text.ts';
 import { Change } from './drains.tsx';
@@ -29,6 +30,7 @@ export function InstanceView({ instances, names }: InstanceViewProps) {
   const [report] = value?.instances ?? [];
   const drain = live?.json.condition?.drain;
   const selector = drain === undefined ? { id } : selectorOf(drain);
+  const origin = originOf(live?.json.spec?.metadata ?? {});
   const isWide = !('id' in selector);
   return (
     <>
@@ -41,6 +43,12 @@ export function InstanceView({ instances, names }: InstanceViewProps) {
           {live !== undefined && (
             <>
               <Verdict instance={live} />
+              {origin !== undefined && (
+                <p class="note">
+                  It is a copy of {origin}. A drain here does not reach the callers there.{' '}
+                  <a href="#/sync">See the sync</a>.
+                </p>
+              )}
               <Evidence json={live.json} report={report} />
               <section class="note" aria-label={drain === undefined ? 'Drain' : 'Undo'}>
                 <h2>{drain === undefined ? 'Take it out' : 'Bring it back'}</h2>

@@ -8,6 +8,7 @@ import { SignIn, signedIn } from './parts.tsx';
 import { useRoute } from './route.ts';
 import { Service } from './service.tsx';
 import { Services } from './services.tsx';
+import { Syncs } from './syncs.tsx';
 
 const statusEveryMs = 2_000;
 
@@ -54,6 +55,9 @@ function Session() {
           <a href="#/configuration" aria-current={view === 'configuration' ? 'page' : undefined}>
             Configuration
           </a>
+          <a href="#/sync" aria-current={view === 'sync' ? 'page' : undefined}>
+            Sync
+          </a>
         </nav>
         {isSignedIn ? (
           <span class="who">
@@ -72,6 +76,8 @@ function Session() {
         <Service key={`${namespace}/${service}`} namespace={namespace} service={service} id={id} />
       ) : view === 'configuration' ? (
         <Configuration namespace={namespace || 'default'} name={service} />
+      ) : view === 'sync' ? (
+        <Syncs />
       ) : view === 'members' ? (
         <Members {...status} />
       ) : view === 'sign-in' && !isSignedIn ? (

@@ -22,6 +22,8 @@ import { addRoleCommand } from './access/role-command.ts';
 import { addRunCommand } from './run/run-command.ts';
 import { addServeCommand } from './serve/serve-command.ts';
 import { addSnapshotCommand } from './snapshot/snapshot-command.ts';
+import { addExportCommand, addImportCommand } from './sync/copy-commands.ts';
+import { addSyncCommand } from './sync/sync-command.ts';
 import { addTokenCommand } from './access/token-command.ts';
 import { addTopCommand } from './cluster/top-command.ts';
 import { addWatchCommand } from './run/watch-command.ts';
@@ -61,6 +63,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>
     config: (program, io, _done, started) => addConfigCommand(program, io, started),
     'lock locks': addLockCommands,
   },
+  'Move:': { sync: addSyncCommand, import: addImportCommand, export: addExportCommand },
   'Members:': {
     status: addHealthCommand,
     cluster: addClusterCommand,

@@ -24,6 +24,7 @@ export const commandReasons = [
   'COMMAND_NOT_FOUND',
   'COMMAND_NOT_STARTED',
   'OUTPUT_FAILED',
+  'REGISTRY_FAILED',
   'FAULT',
 ] as const;
 export type CommandReason = ClientReason | (typeof commandReasons)[number];

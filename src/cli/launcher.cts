@@ -26,13 +26,13 @@ function endWhileLoading(): void {
 }
 
 /**
- * Both programs know all commands. Only one has the member, its checks, the reader of backups and the maker of
- * certificates, and takes longer to load. A command that needs these must be in this list. Finding one in vain only
- * costs time.
+ * Both programs know all commands. Only one has the member, its checks, the reader of backups, the maker of
+ * certificates and the sync, and takes longer to load. A command that needs these must be in this list. Finding one in
+ * vain only costs time.
  */
 function runsMember(): boolean {
-  const words = ['dev', 'serve', 'gateway', 'check', 'init', 'certs', '--dry-run', 'recover', 'snapshot'];
-  return words.some((word) => process.argv.includes(word));
+  const words = ['dev', 'serve', 'gateway', 'check', 'init', 'certs', '--dry-run', 'recover', 'snapshot', 'sync'];
+  return process.argv.some((word) => words.includes(word) || /^--(?:from|to)(?:=|$)/.test(word));
 }
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);

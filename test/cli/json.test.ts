@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { commandReasons, exitCodes } from '../../src/cli/exit-codes.ts';
 import type { JsonDocumentName } from '../../src/cli/output/json-documents.ts';
 import { jsonDocuments } from '../../src/cli/output/json-documents.ts';
@@ -371,6 +371,19 @@ describe('JSON of the commands', () => {
     );
     const begun = await printed('rollcall.restored.v1', 'snapshot', 'restore', file, '--config', config);
     expect(begun).toMatchObject({ formerFolder: '' });
+  });
+
+  it('is as described, for copies from and to other registries', async () => {
+    const { process: other } = await startDev();
+    onTestFinished(() => other.kill());
+    const url = `http://${(JSON.parse(devDocument.exec(other.stdout)?.[0] ?? '') as { web: string }).web}`;
+    const exported = await printed('rollcall.copy.v1', 'export', '--to', `consul=${url}`, '--service', 'read');
+    expect(exported).toMatchObject({ written: [{ service: 'read', id: 'read:b@rollcall' }] });
+    const file = scratch.file('sync.yaml');
+    writeFileSync(file, `registries: {consul: {kind: consul, url: "${url}"}}`);
+    const removed = await printed('rollcall.sync-remove.v1', 'sync', 'remove', 'consul', '--config', file);
+    expect(removed).toMatchObject({ imported: [], exported: [{ service: 'read' }] });
+    expect(await printed('rollcall.sync-status.v1', 'sync', 'status')).toMatchObject({ syncs: [] });
   });
 
   it('was seen of every document', () => {

@@ -73,6 +73,15 @@ function gateway(instances: number, avoided: number, failed: number): Series {
   };
 }
 
+/** What a process of a sync reports. */
+function sync(instance: string, active: string, age: string): Series {
+  const labels = `job="rollcall-sync",instance="${instance}",registry="consul"`;
+  return {
+    [`rollcall_sync_active{${labels}}`]: active,
+    [`rollcall_sync_age_seconds{${labels},direction="import"}`]: age,
+  };
+}
+
 const a = ofMember('a');
 const leaderless = Object.fromEntries(
   ['a', 'b', 'c'].map((id) => [`rollcall_raft_has_leader{${ofMember(id)}}`, '0x60']),
@@ -136,6 +145,9 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     { ...web('ab', 0, 0), ...web('c', 4, 4) },
     ['RollcallServiceNotCallable'],
   ],
+  ['a sync works, and another one waits', { ...sync('s', '1x60', '20x60'), ...sync('t', '0x60', '_x60') }, []],
+  ['a sync copies nothing', sync('s', '1x60', '0+60x60'), ['RollcallSyncStale']],
+  ['the only sync has died', sync('s', '1x5 stale', '20x5 stale'), ['RollcallSyncStale']],
   ['a gateway works', gateway(3, 0, 6), []],
   ['calls through a gateway fail', gateway(3, 0, 60), ['RollcallGatewayCallsFail']],
   ['a gateway has nothing to call', gateway(0, 0, 0), ['RollcallGatewayNoInstance']],

@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import { clientLimits } from '../../src/client/limits.ts';
 import { gatewayConfigOf } from '../../src/gateway/config.ts';
 import { configKeys } from '../../src/server/config-schema.ts';
+import { syncConfigOf } from '../../src/sync/config.ts';
 import { commands } from '../cli/reference-pages.ts';
 import { readText, repositoryPaths } from '../kit/project/project.ts';
 
@@ -81,7 +82,8 @@ function keyFaults(page: string, spans: readonly string[]): string[] {
 
 /** Keys of a configuration, or a part of one, in a block. */
 function configFaults(block: string): string[] {
-  if (/^services:/m.test(block)) return gatewayFaults(block);
+  if (/^services:/m.test(block)) return faultsOfFile(block, gatewayConfigOf);
+  if (/^registries:/m.test(block)) return faultsOfFile(block, syncConfigOf);
   if (!/^(?:memberId|dataDirectory|initialMembers|listen|raft|limits|storage|log):/m.test(block)) return [];
   const faults: string[] = [];
   const visit = (value: unknown, path: string): void => {
@@ -98,9 +100,9 @@ function configFaults(block: string): string[] {
   return faults;
 }
 
-function gatewayFaults(block: string): string[] {
+function faultsOfFile(block: string, read: (...args: Parameters<typeof syncConfigOf>) => unknown): string[] {
   try {
-    gatewayConfigOf(block, 'gateway.yaml', '/', {});
+    read(block, 'file.yaml', '/', {});
     return [];
   } catch (error) {
     return [(error as Error).message];

@@ -286,6 +286,24 @@ describe('the page', () => {
     expect(await keys.locator('.name').allTextContents()).toEqual(['reset/a', 'reset/b']);
   });
 
+  it('says what a sync copies, what it leaves out, and where a copy is from', async () => {
+    await page.getByRole('link', { name: 'Sync' }).click();
+    await expectText('Nothing is copied from or to another registry');
+    const leftOutInstances = [{ service: 'db', id: hostile, reason: script }];
+    const counts = { copies: 1, services: 1, serviceNames: ['copied'], leftOut: 1, leftOutInstances };
+    const directions = [{ direction: 'import', currentMs: Date.now() - 600_000, ...counts }];
+    const status = JSON.stringify({ kind: 'consul', url: 'http://consul:8500', namespace: 'default', directions });
+    await post('config/put', { namespace: 'rollcall-sync', key: 'old', value: Buffer.from(status).toString('base64') });
+    await register('copied', 'a@old', { metadata: { 'rollcall-sync': 'old', 'rollcall-origin': 'copied/a in old' } });
+    await expectText('No process works for it.');
+    await expectText('Copies from old: 10m old');
+    await expectText(`db/${hostile}: ${script}`);
+    await page.getByRole('link', { name: 'copied' }).click();
+    await page.getByRole('link', { name: /a@old/ }).click();
+    await expectText('It is a copy of copied/a in old.');
+    await post('registry/deregister', { key: { service: 'copied', id: 'a@old' } });
+  });
+
   it('has no serious fault for readers of screens', async () => {
     const read = await browser.newPage({ bypassCSP: true });
     const found: unknown[] = [];
@@ -295,6 +313,7 @@ describe('the page', () => {
       'service/default/web/web-1',
       'service/default/none',
       'members',
+      'sync',
       'configuration',
       'configuration/default/web%2Fnginx.conf',
     ]) {

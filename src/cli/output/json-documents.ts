@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { configDocuments } from './json-config.ts';
 import { lockDocuments } from './json-locks.ts';
 import { snapshotDocuments } from './json-snapshots.ts';
+import { syncDocuments } from './json-sync.ts';
 import {
   text,
   count,
@@ -474,6 +475,7 @@ export const jsonDocuments = {
   }),
   ...configDocuments,
   ...lockDocuments,
+  ...syncDocuments,
   'rollcall.error.v1': document('rollcall.error.v1', {
     reason: text('one of [errors.md](errors.md#reasons), or one [above](#reasons)'),
     code: text('name of a gRPC status code'),

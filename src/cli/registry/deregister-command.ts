@@ -3,6 +3,7 @@ import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf, withAnswers } from '../context.ts';
 import { checkGivenService } from './instance-options.ts';
+import { originsOf } from '../sync/copy-notes.ts';
 import { parseInteger, single } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 
@@ -45,7 +46,13 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
         await output.json('rollcall.deregister-request.v1', { dryRun: true, ...request });
         return;
       }
-      const { existed, header } = await withAnswers(context, (client) => client.deregister(request));
+      const [[origin], { existed, header }] = await withAnswers(context, async (client) => {
+        // Ids of copies have it, and other instances need no further call.
+        const origins = id.includes('@') ? await originsOf(client, request, { id }) : [];
+        return [origins, await client.deregister(request)] as const;
+      });
+      if (origin !== undefined)
+        output.message(`it is a copy, which a sync makes again; remove the original: ${origin}`);
       if (output.format === 'json') {
         await output.json('rollcall.deregister.v1', { namespace, service, id, existed, ...writtenBy(header) });
       } else if (existed) await output.lines([`deregistered ${service}/${id}: revision ${header.revision}`]);

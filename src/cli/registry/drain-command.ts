@@ -5,6 +5,7 @@ import type { DrainSelector } from '../../client/types.ts';
 import { type Behind, watchersBehind, watcherText } from './acknowledgement.ts';
 import { coveredText, selectorOption } from '../output/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { originsOf } from '../sync/copy-notes.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
 import { durationOption, formatDuration, parseLongDuration, single } from '../values.ts';
@@ -122,6 +123,11 @@ async function tellRest(
     const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;
     output.message(`nothing of that is registered now; the drain covers what registers later, until ${undo}`);
     return;
+  }
+  const origins = await originsOf(client, { namespace, service }, selector);
+  if (origins.length > 0) {
+    const covered = `the drain covers ${counted(origins.length, 'copy', 'copies')}`;
+    output.message(`${covered}; other registries still offer the originals, such as ${origins[0]}`);
   }
   try {
     const { callable, registered } = await client.resolve(service, { namespace, limit: 1, minRevision: revision });

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
+import { originOf } from '../../base/copy-marks.ts';
 import { formatAge } from '../../base/duration.ts';
 import { printable } from '../../base/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
@@ -84,7 +85,9 @@ function tableOf(instances: readonly InstanceReport[], nowMs: number): string[] 
     ['ID', 'CALL', 'STATUS', 'CHECKED', 'LEASE', 'WHY'],
     sorted.map((report) => {
       const { callable, id, status } = report.instance;
-      return [id, callable ? 'yes' : 'no', status, checkedText(report), leaseText(report), whyText(report, nowMs)];
+      const origin = originOf(report.instance.metadata);
+      const why = [whyText(report, nowMs), origin && `a copy of ${origin}`].filter(Boolean).join('; ');
+      return [id, callable ? 'yes' : 'no', status, checkedText(report), leaseText(report), why];
     }),
   );
 }
@@ -105,9 +108,10 @@ function leaseText({ instance, lease }: InstanceReport): string {
 function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
   const { callable, condition, moreChecks, status } = instance;
   const { drain, failingSinceMs = 0, failure } = condition ?? {};
+  const isCopy = originOf(instance.metadata) !== undefined;
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
   const reasons = [
-    ...(status === 'up' ? [] : [`the instance says that it is ${status}`]),
+    ...(status === 'up' ? [] : [`${isCopy ? 'its registry' : 'the instance'} says that it is ${status}`]),
     ...(isPortless(instance) ? ['it has registered no port, so nobody calls it'] : []),
     ...(drain === undefined ? [] : [drainText(drain, nowMs)]),
     ...(failure === undefined
@@ -119,7 +123,7 @@ function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
     }),
   ];
   if (reasons.length > 0 || callable) return reasons.join('; ');
-  if (instance.consul !== undefined) return 'another instance was registered at its address and port';
+  if (isCopy || instance.consul !== undefined) return 'another instance was registered at its address and port';
   return `for a reason that this version does not know (${stateText(instance)})`;
 }
 

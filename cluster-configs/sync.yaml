@@ -1,0 +1,42 @@
+# Copies instances between Rollcall and other registries: rollcall sync --config cluster-configs/sync.yaml
+# Options such as --server and --token-file say where Rollcall is. docs/move.md has an example for each registry.
+
+# host:port for metrics (/metrics) and health (/healthz). Empty: this port is off. Default: ""
+metrics: ""
+
+# Required. The other registries, by names of your choice. A name marks the copies, such as web-1@consul: keep it.
+registries:
+  consul:
+    # Required. consul, kubernetes, eureka, nacos, zookeeper, dubbo or etcd.
+    kind: consul
+    # Where it is. Several servers have commas between them. For Kubernetes, empty means the cluster of this pod.
+    url: http://127.0.0.1:8500
+    # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
+    # above the services in ZooKeeper, the prefix of the keys in etcd. Default: "", the usual one
+    scope: ""
+    # The namespace of the services in Rollcall. Default: default
+    namespace: default
+
+    # Services to copy from there to Rollcall, by their names there. A name may end in "*". Default: []
+    import: ["*"]
+    # Services to copy from Rollcall to there, by their names in Rollcall. Only for consul and kubernetes. Default: []
+    export: ["*"]
+    # Services that are copied in neither direction. Default: []
+    except: []
+    # Services whose names differ: the name there, and the name in Rollcall, such as `Billing_API: billing`. Default: {}
+    rename: {}
+
+    # How long a copy stays if a fault of the source may be the reason why its original is missing. Default: 85s
+    removalWait: 85s
+    # How often Eureka and Nacos are asked. Default: 2s
+    pollEvery: 2s
+
+    # Files are relative to this one. A token for Consul, Kubernetes or Eureka. Default: ""
+    tokenFile: ""
+    # A user and the file with the password, for all but Kubernetes. Default: ""
+    user: ""
+    passwordFile: ""
+    # For https: the authority of the registry, and the certificate and key of the sync. Default: ""
+    ca: ""
+    certificate: ""
+    key: ""

@@ -1,0 +1,60 @@
+import * as z from 'zod';
+import { directions, holdReasons } from '../../sync/status.ts';
+import { count, document, flag, list, part, text } from './json-parts.ts';
+
+// What `rollcall sync`, `import` and `export` print with `--output json`.
+
+const name = text('of the registry; it marks the copies');
+const direction = z.enum(directions).describe('into Rollcall, or out of it');
+const dryRun = flag('nothing was changed');
+const copyKey = { service: text('as the target names it'), id: text('of the copy') };
+const copy = part('copy', copyKey);
+const leftOut = part('left-out', { ...copyKey, id: text('of the original'), reason: text('why there is no copy') });
+
+const waiting = part('waiting-removal', {
+  reason: z.enum(holdReasons).describe('the last of their services, many together, or after a failure of the source'),
+  copies: count('how many'),
+  untilMs: count('when the last one goes, Unix milliseconds'),
+});
+
+const directionStatus = part('sync-direction', {
+  direction,
+  copies: count('in the target'),
+  services: count('that have copies'),
+  serviceNames: list(z.string(), 'the first 200'),
+  currentMs: count('when both sides were last known to be in step, Unix milliseconds; 0: never'),
+  problem: text('why nothing is copied now; empty: all is well'),
+  waiting: list(waiting, 'copies that stay for now, although their originals are missing'),
+  leftOut: count('instances without a copy'),
+  leftOutInstances: list(leftOut, 'the first 50'),
+});
+
+const sync = part('sync', {
+  name,
+  kind: text('such as `consul`'),
+  url: text('of the registry'),
+  namespace: text('of the services in Rollcall'),
+  runsAt: z.string().nullable().describe('host and process that work for it; null: none does'),
+  standby: count('further processes that wait'),
+  directions: list(directionStatus, 'as of the last change, and at most a minute old while it runs'),
+});
+
+export const syncDocuments = {
+  'rollcall.sync-status.v1': document('rollcall.sync-status.v1', { syncs: list(sync, 'by name') }),
+  'rollcall.sync-remove.v1': document('rollcall.sync-remove.v1', {
+    name,
+    dryRun,
+    imported: list(copy, 'removed from Rollcall'),
+    exported: list(copy, 'removed from the other registry'),
+  }),
+  'rollcall.copy.v1': document('rollcall.copy.v1', {
+    name,
+    direction,
+    dryRun,
+    written: list(copy, 'created or changed'),
+    unchanged: count('copies that were right already'),
+    leftOut: list(leftOut, 'instances without a copy'),
+    orphans: list(copy, 'earlier copies whose originals are gone'),
+    pruned: flag('`--prune` has removed the orphans'),
+  }),
+} as const;

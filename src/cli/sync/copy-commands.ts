@@ -1,0 +1,133 @@
+// `import` and `export`: what a sync does, once.
+import type { Command } from 'commander';
+import { printable } from '../../base/printable.ts';
+import type { RegistryConfig } from '../../sync/config.ts';
+import { kinds, targetKinds } from '../../sync/kinds.ts';
+import type { Copied } from '../../sync/once.ts';
+import { type Direction, wayText } from '../../sync/status.ts';
+import { type CliContext, type CliIo, contextOf } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { counted } from '../output/render.ts';
+import { collecting } from '../values.ts';
+import { addIstioCommand } from './istio-command.ts';
+import { keysOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
+
+const importExamples = `
+Examples:
+  rollcall import --from consul=http://127.0.0.1:8500 --dry-run
+  rollcall import --from zookeeper=127.0.0.1:2181 --service 'billing-*'
+  rollcall import --config sync.yaml --from consul`;
+
+const exportExamples = `
+Examples:
+  rollcall export --to consul=http://127.0.0.1:8500 --service web --dry-run
+  rollcall export --config sync.yaml --to kubernetes
+  rollcall export istio web`;
+
+interface CopyFlags {
+  readonly from?: string;
+  readonly to?: string;
+  readonly config?: string;
+  readonly service?: readonly string[];
+  readonly scope?: string;
+  readonly name?: string;
+  readonly prune?: true;
+  readonly dryRun?: true;
+  readonly takeOver?: true;
+}
+
+export function addImportCommand(program: Command, io: CliIo): void {
+  const command = program
+    .command('import')
+    .summary('copy instances from another registry, once')
+    .description(
+      `Copies instances from another registry, once. Its kind is one of ${kinds.join(', ')}. The copies do not ` +
+        'change until you import again. `rollcall config import` copies settings.',
+    )
+    .option('--from <registry>', 'KIND=URL, or with --config a name in the file')
+    .addHelpText('after', importExamples);
+  withCopyOptions(command).action((flags: CopyFlags) => copy(contextOf(command, io), 'import', flags));
+}
+
+export function addExportCommand(program: Command, io: CliIo): void {
+  const command = program
+    .command('export')
+    .summary('copy instances to another registry, once')
+    .description(
+      `Copies instances to another registry, once. Its kind is ${targetKinds.join(' or ')}. The copies do not ` +
+        'change until you export again.',
+    )
+    .option('--to <registry>', 'KIND=URL, or with --config a name in the file')
+    .option('--take-over', takeOverText)
+    .addHelpText('after', exportExamples);
+  withCopyOptions(command).action((flags: CopyFlags) => copy(contextOf(command, io), 'export', flags));
+  addIstioCommand(command, io);
+}
+
+function withCopyOptions(command: Command): Command {
+  return command
+    .option('--config <file>', 'the file of a sync, for credentials and names')
+    .option('--service <name>', 'only this service, or its beginning and *; may be repeated', collecting(String))
+    .option('--scope <text>', 'the part of the registry, such as a namespace of Kubernetes')
+    .option('--name <name>', 'marks the copies (default: the kind)')
+    .option('--prune', 'remove earlier copies whose originals are gone')
+    .option('--dry-run', 'say what would change, and change nothing');
+}
+
+async function copy(context: CliContext, direction: Direction, flags: CopyFlags): Promise<void> {
+  const { output } = context;
+  const config = await registryOf(context, direction, flags);
+  const { copyOnce } = await import('../../sync/once.ts');
+  const copied = await workOnce(context, config, flags, (options) =>
+    copyOnce(options, direction, flags.prune === true),
+  );
+  if (output.format === 'table')
+    return output.lines(linesOf(copied, wayText(config.name, direction), flags).map(printable));
+  const { leftOut, orphans, unchanged, written } = copied;
+  const done = { written: keysOf(written), unchanged, leftOut, orphans: keysOf(orphans), pruned: flags.prune === true };
+  return output.json('rollcall.copy.v1', { name: config.name, direction, dryRun: flags.dryRun === true, ...done });
+}
+
+async function registryOf(context: CliContext, direction: Direction, flags: CopyFlags): Promise<RegistryConfig> {
+  const field = direction === 'import' ? 'from' : 'to';
+  const { [field]: given = '', config: file, name, scope, service } = flags;
+  const refuse = (option: string, message: string, hint: string): never => {
+    throw new CliError(exitCodes.usage, `--${option} ${message}`, hint, { field: option });
+  };
+  const example = `write it as in \`rollcall ${direction} --${field} consul=http://127.0.0.1:8500\``;
+  if (given === '') refuse(field, 'is missing', example);
+  if (file !== undefined) {
+    if ((name ?? scope) !== undefined) refuse('config', 'has name and scope already', 'leave out --name and --scope');
+    const config = await registryIn(file, given, context.io);
+    const wanted = service ?? config[direction];
+    if (wanted.length === 0) refuse('config', `names no service to ${direction}`, 'name some there, or add --service');
+    return { ...config, [direction]: wanted, ...(context.namespaceGiven && { namespace: context.namespace }) };
+  }
+  const [kind = '', ...url] = given.split('=');
+  const { givenRegistry } = await import('../../sync/config.ts');
+  const fields = { kind, url: url.join('='), scope, namespace: context.namespace, [direction]: service ?? ['*'] };
+  const config = givenRegistry(name ?? kind, fields);
+  if (!('mistake' in config)) return config;
+  const { key, mistake } = config;
+  if (['kind', 'url', 'export'].includes(key) && !mistake.includes('"*"'))
+    return refuse(field, `has a mistake: ${key} ${mistake}`, example);
+  return refuse(key === direction ? 'service' : key || 'name', mistake, 'correct it, and run the command again');
+}
+
+function linesOf(
+  { leftOut, orphans, unchanged, written }: Copied,
+  way: string,
+  { dryRun, prune }: CopyFlags,
+): string[] {
+  const old = counted(orphans.length, 'earlier copy', 'earlier copies');
+  const rest = prune
+    ? `, ${dryRun ? 'would remove' : 'removed'} ${old}`
+    : `; --prune removes ${old} without an original`;
+  return [
+    ...written.map(({ id, service }) => `+ ${service}/${id}`),
+    ...orphans.map(({ id, service }) => `${prune ? '-' : '?'} ${service}/${id}`),
+    ...leftOut.map(({ id, reason, service }) => `! ${service}/${id}: ${reason}`),
+    `${dryRun ? 'would copy' : 'copied'} ${counted(written.length, 'instance')} ${way}; ${unchanged} unchanged, ` +
+      `${leftOut.length} left out${orphans.length === 0 ? '' : rest}`,
+  ];
+}

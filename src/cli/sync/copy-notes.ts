@@ -1,0 +1,25 @@
+import { originOf, syncKey } from '../../base/copy-marks.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { DrainSelector } from '../../client/types.ts';
+
+/** Where the originals are of those among the chosen instances that are copies. None if the caller may not read. */
+export async function originsOf(
+  client: RollcallClient,
+  { namespace, service }: { readonly namespace: string; readonly service: string },
+  selector: DrainSelector,
+): Promise<readonly string[]> {
+  const filter = { metadata: [{ key: syncKey, exists: true }] } as const;
+  try {
+    const { instances } = await client.discover({ namespace, service, filter, consistency: 'stale' });
+    const chosen = instances.filter((each) =>
+      Object.entries(selector).every(
+        ([field, value]) => value === true || each[field as 'id' | 'version' | 'zone'] === value,
+      ),
+    );
+    return chosen.flatMap(({ metadata }) => originOf(metadata) ?? []);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return [];
+  }
+}

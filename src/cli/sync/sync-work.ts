@@ -1,0 +1,51 @@
+// What the commands that reach other registries share.
+import { FileError } from '../../base/file-text.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { RegistryConfig, SyncConfig } from '../../sync/config.ts';
+import { type Copy, SyncError } from '../../sync/connector.ts';
+import type { OnceOptions } from '../../sync/once.ts';
+import { type CliContext, type CliIo, withAnswers } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+
+export const takeOverText = 'take the copies that another cluster of Rollcall has made';
+
+export async function loadConfig(file: string, { environment, workingDirectory }: CliIo): Promise<SyncConfig> {
+  const { loadSyncConfig } = await import('../../sync/config.ts');
+  return loadSyncConfig(file, workingDirectory, environment).catch((error: unknown) => {
+    if (!(error instanceof FileError)) throw error;
+    throw new CliError(exitCodes.usage, error.message, 'correct the file; cluster-configs/sync.yaml has all keys');
+  });
+}
+
+export async function registryIn(file: string, name: string, io: CliIo): Promise<RegistryConfig> {
+  const { registries } = await loadConfig(file, io);
+  const found = registries.find((each) => each.name === name);
+  if (found !== undefined) return found;
+  const hint = `write one of ${registries.map((each) => each.name).join(', ')}`;
+  throw new CliError(exitCodes.usage, `${file} has no registry with the name "${name}"`, hint);
+}
+
+export function workOnce<Result>(
+  context: CliContext,
+  config: RegistryConfig,
+  { dryRun, takeOver }: { readonly dryRun?: true; readonly takeOver?: true },
+  work: (options: OnceOptions) => Promise<Result>,
+): Promise<Result> {
+  const options = { config, isDryRun: dryRun === true, takesOver: takeOver === true, signal: context.io.interrupted() };
+  return withAnswers(context, (client) => work({ ...options, client })).catch((error: unknown) => {
+    if (options.signal.aborted) {
+      throw new CliError(exitCodes.other, 'stopped before the end', 'run the command again', { reason: 'CANCELLED' });
+    }
+    if (error instanceof ClientError && error.reason === 'LOCKED') {
+      const hint = 'stop it first; `rollcall sync status` says where it runs';
+      throw new CliError(exitCodes.conflict, `a sync works for ${config.name}`, hint, { reason: 'LOCKED' });
+    }
+    if (!(error instanceof SyncError)) throw error;
+    const hint = 'correct that and run the command again: it goes on where it has stopped';
+    throw new CliError(exitCodes.other, error.message, hint, { reason: 'REGISTRY_FAILED' });
+  });
+}
+
+export function keysOf(copies: readonly Copy[]): readonly { readonly service: string; readonly id: string }[] {
+  return copies.map(({ id, service }) => ({ service, id }));
+}

@@ -1,0 +1,201 @@
+import { originOf } from '../base/copy-marks.ts';
+import {
+  type Copy,
+  type Found,
+  isUnusable,
+  type News,
+  type RefusedCopy,
+  type Target,
+  type Unusable,
+} from './connector.ts';
+import type { ServiceNames } from './names.ts';
+import type { LeftOut } from './status.ts';
+
+/** Copies of one service whose originals the source does not show. */
+export interface Orphans {
+  readonly service: string;
+  /** The source has reported the removal, or the original can no longer be copied. */
+  readonly removed: readonly Copy[];
+  /** Only missing from a list. */
+  readonly missing: readonly Copy[];
+  /** The service has no other copy. */
+  readonly areLast: boolean;
+  /** Copies of the service that were created since the last look. */
+  readonly created: number;
+}
+
+/** One service of the target. */
+interface Mirrored {
+  /** By the name in the source: two names may become one. */
+  readonly found: Map<string, readonly Found[]>;
+  wanted: Map<string, Copy>;
+  unusable: readonly Unusable[];
+  readonly present: Map<string, Copy>;
+  /** Not tried again until the original changes, or the target is read again. */
+  readonly refused: Map<string, RefusedCopy>;
+  /** Ids of present copies that may go at once. */
+  readonly removed: Set<string>;
+  created: number;
+}
+
+/** Knows what the source has and what the target has, and says what differs. Works in proportion to the changes. */
+export class Differences {
+  readonly #names: ServiceNames;
+  readonly #target: Pick<Target, 'copyOf'>;
+  /** By the name in the target. */
+  readonly #services = new Map<string, Mirrored>();
+  /** Names of those that may differ. */
+  readonly #open = new Set<string>();
+  #copies = 0;
+
+  constructor(names: ServiceNames, target: Pick<Target, 'copyOf'>) {
+    this.#names = names;
+    this.#target = target;
+  }
+
+  get copies(): number {
+    return this.#copies;
+  }
+
+  /** Copies that the target is to have. */
+  get wanted(): number {
+    return [...this.#services.values()].reduce((sum, { wanted }) => sum + wanted.size, 0);
+  }
+
+  /** Names of those with copies. */
+  get services(): readonly string[] {
+    return [...this.#services].flatMap(([name, { present }]) => (present.size > 0 ? name : [])).sort();
+  }
+
+  get leftOut(): readonly LeftOut[] {
+    return [...this.#services].flatMap(([service, { refused, unusable }]) => [
+      ...unusable.map(({ id, original = id, reason }) => ({ service, id: original, reason })),
+      ...Array.from(refused.values(), ({ copy, reason }) => ({ service, id: copy.original ?? copy.id, reason })),
+    ]);
+  }
+
+  /** What the source says. */
+  take({ kind, services }: News): void {
+    const changed = new Set<string>();
+    for (const [name, { found }] of kind === 'events' ? [] : this.#services) {
+      for (const from of found.keys()) if (!services.has(from) && found.delete(from)) changed.add(name);
+    }
+    for (const [from, all] of services) {
+      if (!this.#names.wants(from)) continue;
+      const name = this.#names.of(from);
+      const { found } = this.#service(name);
+      if (found.get(from) === all) continue;
+      if (all.length === 0) found.delete(from);
+      else found.set(from, all);
+      changed.add(name);
+    }
+    for (const name of changed) this.#translate(name, kind === 'events');
+  }
+
+  /** All copies that the target has. */
+  read(copies: readonly Copy[]): void {
+    for (const { present, refused } of this.#services.values()) {
+      present.clear();
+      refused.clear();
+    }
+    for (const copy of copies) this.#service(copy.service).present.set(copy.id, copy);
+    this.#copies = copies.length;
+    // What a target makes of an original may depend on what it has just read.
+    for (const name of this.#services.keys()) this.#translate(name, false);
+  }
+
+  toWrite(): readonly Copy[] {
+    return [...this.#open].flatMap((name) => {
+      const { present, refused, wanted } = this.#service(name);
+      const differs = ({ content, id }: Copy): boolean =>
+        present.get(id)?.content !== content && refused.get(id)?.copy.content !== content;
+      return [...wanted.values()].filter(differs);
+    });
+  }
+
+  written(copies: readonly Copy[], refusals: readonly RefusedCopy[]): void {
+    for (const refusal of refusals) this.#service(refusal.copy.service).refused.set(refusal.copy.id, refusal);
+    for (const copy of copies) {
+      const service = this.#service(copy.service);
+      if (service.refused.get(copy.id)?.copy === copy) continue;
+      service.refused.delete(copy.id);
+      if (!service.present.has(copy.id)) {
+        service.created += 1;
+        this.#copies += 1;
+      }
+      service.present.set(copy.id, copy);
+    }
+  }
+
+  /** Call it after everything was written. */
+  orphans(): readonly Orphans[] {
+    return [...this.#open].flatMap((name) => {
+      const service = this.#service(name);
+      const { created, found, present, removed, wanted } = service;
+      service.created = 0;
+      const all = [...present.values()].filter(({ id }) => !wanted.has(id));
+      if (all.length > 0) {
+        const certain = all.filter(({ id }) => removed.has(id));
+        const missing = all.filter(({ id }) => !removed.has(id));
+        return { service: name, removed: certain, missing, areLast: all.length === present.size, created };
+      }
+      removed.clear();
+      this.#open.delete(name);
+      if (found.size + present.size === 0) this.#services.delete(name);
+      return [];
+    });
+  }
+
+  removed(copies: readonly Copy[]): void {
+    for (const { id, service } of copies) if (this.#service(service).present.delete(id)) this.#copies -= 1;
+  }
+
+  #service(name: string): Mirrored {
+    let service = this.#services.get(name);
+    if (service === undefined) {
+      const maps = { found: new Map(), wanted: new Map(), present: new Map(), refused: new Map() };
+      service = { ...maps, unusable: [], removed: new Set(), created: 0 };
+      this.#services.set(name, service);
+    }
+    return service;
+  }
+
+  /** @param isReported The source has reported each removal since the last time. */
+  #translate(name: string, isReported: boolean): void {
+    const service = this.#service(name);
+    const { present, refused, removed } = service;
+    const candidates = [...service.found]
+      .map(([from, all]) => ({ from, copies: this.#copiesOf(name, from, all) }))
+      .filter(({ copies }) => copies.length > 0);
+    // A new name must not take the place of one that is being called.
+    const rankOf = ({ copies, from }: (typeof candidates)[number]): number =>
+      copies.some(({ id }) => present.has(id)) ? 0 : from === name ? 1 : 2;
+    const [first, ...others] = candidates.sort((a, b) => rankOf(a) - rankOf(b) || (a.from < b.from ? -1 : 1));
+    const unusable = others.flatMap(({ copies, from }) => {
+      const reason = `${from} and ${first?.from} both become ${name}; give one of them another name by \`rename\``;
+      return copies.map((each) => ({ ...each, reason }));
+    });
+    const wanted = new Map<string, Copy>();
+    for (const each of first?.copies ?? []) {
+      if (isUnusable(each)) {
+        unusable.push(each);
+        removed.add(each.id);
+      } else if (wanted.has(each.id)) unusable.push({ ...each, reason: 'another instance has the same id' });
+      else wanted.set(each.id, each);
+    }
+    if (isReported) for (const id of service.wanted.keys()) removed.add(id);
+    for (const id of wanted.keys()) removed.delete(id);
+    for (const [id, { copy }] of refused) if (wanted.get(id)?.content !== copy.content) refused.delete(id);
+    Object.assign(service, { wanted, unusable });
+    this.#open.add(name);
+  }
+
+  /** Only originals are copied, so no copy ever comes back. */
+  #copiesOf(name: string, from: string, all: readonly Found[]): readonly (Copy | Unusable)[] {
+    return all.flatMap((each) => {
+      if (isUnusable(each)) return each;
+      if (originOf(each.metadata ?? {}) !== undefined) return [];
+      return { ...this.#target.copyOf(name, each, from), original: each.id };
+    });
+  }
+}

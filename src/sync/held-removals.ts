@@ -1,0 +1,84 @@
+import type { Copy } from './connector.ts';
+import type { Orphans } from './differences.ts';
+import type { HoldReason, Waiting } from './status.ts';
+
+/** So many callable copies, and this share of all, are many. */
+const manyMin = 10;
+const manyShare = 0.1;
+
+interface Held {
+  readonly reason: HoldReason;
+  readonly untilMs: number;
+}
+
+export interface Circumstances {
+  /** By the monotonic clock. */
+  readonly nowMs: number;
+  /** All copies in the target. */
+  readonly copies: number;
+  /** This is the first list after the source has failed or restarted. */
+  readonly isAfterRestart: boolean;
+  /** Services that can be called in the target without their copies. */
+  readonly servedByOthers: ReadonlySet<string>;
+}
+
+/** Decides which copies go now. If a fault of the source is as likely as a removal, they stay for a while. */
+export class HeldRemovals {
+  readonly #waitMs: number;
+  /** By service and id. */
+  #held = new Map<string, Held>();
+
+  constructor(waitMs: number) {
+    this.#waitMs = waitMs;
+  }
+
+  /** @param orphans All of them: a copy that is not among these has its original again. */
+  due(orphans: readonly Orphans[], circumstances: Circumstances): readonly Copy[] {
+    const { isAfterRestart, nowMs, servedByOthers } = circumstances;
+    const before = this.#held;
+    const areMany = this.#areMany(orphans, circumstances.copies);
+    this.#held = new Map();
+    return orphans.flatMap(({ areLast, created, missing, removed, service }) => {
+      const hasOthers = servedByOthers.has(service);
+      const isLast = areLast && !hasOthers;
+      const reason = isAfterRestart ? 'restart' : areMany ? 'many' : isLast ? 'last' : undefined;
+      const fresh: Held | undefined = reason && { reason, untilMs: nowMs + this.#waitMs };
+      const gone = missing.filter((copy) => {
+        const held = isAfterRestart ? fresh : (before.get(keyOf(copy)) ?? fresh);
+        // Callers have something else now, and a dead address beside it would cost them calls.
+        const isReplaced = held?.reason === 'last' && (created > 0 || hasOthers);
+        if (held === undefined || held.untilMs <= nowMs || isReplaced) return true;
+        this.#held.set(keyOf(copy), held);
+        return false;
+      });
+      return [...removed, ...gone];
+    });
+  }
+
+  /** For each reason: how many wait, and when the last one goes. @param offsetMs Makes Unix time of monotonic time. */
+  waiting(offsetMs: number): readonly Waiting[] {
+    const found = new Map<HoldReason, Waiting>();
+    for (const { reason, untilMs } of this.#held.values()) {
+      const { copies = 0, untilMs: laterMs = 0 } = found.get(reason) ?? {};
+      found.set(reason, { reason, copies: copies + 1, untilMs: Math.max(laterMs, Math.round(untilMs + offsetMs)) });
+    }
+    return [...found.values()];
+  }
+
+  /** Instances that others have replaced, or that nobody called any more, are no loss. */
+  #areMany(orphans: readonly Orphans[], copies: number): boolean {
+    const fresh = orphans
+      .map(({ created, missing }) => ({ created, gone: missing.filter((copy) => !this.#held.has(keyOf(copy))) }))
+      .filter(({ gone }) => gone.length > 0);
+    const isEmptyAnswer = fresh.length > 1 && fresh.reduce((sum, { gone }) => sum + gone.length, 0) === copies;
+    const lost = fresh.reduce(
+      (sum, { created, gone }) => sum + Math.max(0, gone.filter(({ isCallable }) => isCallable).length - created),
+      0,
+    );
+    return isEmptyAnswer || lost >= Math.max(manyMin, copies * manyShare);
+  }
+}
+
+function keyOf({ id, service }: Copy): string {
+  return `${service}/${id}`;
+}

@@ -1,0 +1,22 @@
+/** Calls to one registry at the same time. */
+const lanesMax = 16;
+
+/** The results in the order of the items. After a failure nothing more begins, and all calls end before it rejects. */
+export async function inLanes<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const queue = items.entries();
+  const failures: unknown[] = [];
+  const lane = async (): Promise<void> => {
+    for (const [i, item] of queue) {
+      if (failures.length > 0) return;
+      results[i] = await work(item);
+    }
+  };
+  const lanes = Array.from({ length: Math.min(lanesMax, items.length) }, lane);
+  await Promise.all(lanes.map((each) => each.catch((error: unknown) => void failures.push(error))));
+  if (failures.length > 0) throw failures[0];
+  return results;
+}

@@ -1,0 +1,45 @@
+import type { RegistryConfig } from './config.ts';
+import type { Direction } from './status.ts';
+
+/** Which services go in one direction, and under which names. */
+export class ServiceNames {
+  readonly #wanted: readonly string[];
+  readonly #unwanted: readonly string[];
+  readonly #renamed: ReadonlyMap<string, string>;
+  readonly #direction: Direction;
+
+  constructor(config: Pick<RegistryConfig, Direction | 'except' | 'rename'>, direction: Direction) {
+    this.#direction = direction;
+    this.#wanted = config[direction];
+    this.#unwanted = config.except;
+    const pairs = Object.entries(config.rename);
+    this.#renamed = new Map(
+      pairs.map(([there, here]) => (direction === 'import' ? [there.toLowerCase(), here] : [here, there])),
+    );
+  }
+
+  /** The names as they were written. Undefined: one of them ends in `*`, so the source must list its services. */
+  get exact(): readonly string[] | undefined {
+    return this.#wanted.some((name) => name.endsWith('*')) ? undefined : this.#wanted;
+  }
+
+  /** @param service As the source names it. */
+  wants(service: string): boolean {
+    const name = service.toLowerCase();
+    const matches = (pattern: string): boolean =>
+      pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1).toLowerCase()) : name === pattern.toLowerCase();
+    return this.#wanted.some(matches) && !this.#unwanted.some(matches);
+  }
+
+  /** Whether a wanted service may have this name in the target. */
+  mayGive(name: string): boolean {
+    const renamed = [...this.#renamed].filter(([, to]) => to === name).map(([from]) => from);
+    return [name, ...renamed].some((from) => this.wants(from)) || this.#wanted.some((from) => this.of(from) === name);
+  }
+
+  /** The name in the target. */
+  of(service: string): string {
+    const name = service.toLowerCase();
+    return this.#renamed.get(name) ?? (this.#direction === 'import' ? name.replace(/[^a-z0-9._-]/g, '-') : name);
+  }
+}

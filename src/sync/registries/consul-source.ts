@@ -1,0 +1,163 @@
+import * as z from 'zod';
+import { pause } from '../../client/connection/backoff.ts';
+import { type Found, type News, noNews, type Source } from '../connector.ts';
+import { inLanes } from '../lanes.ts';
+import {
+  askConsul,
+  checkAnonymous,
+  type ConsulAnswer,
+  consulCheck,
+  consulService,
+  copyNodePrefix,
+} from './consul-answers.ts';
+import { described, maybeList } from './fields.ts';
+import { type Remote, remoteBounds } from './remote-http.ts';
+
+const entry = z.object({
+  Node: z.object({ Node: z.string(), Address: z.string() }),
+  Service: consulService,
+  Checks: maybeList(consulCheck),
+});
+type Entry = z.output<typeof entry>;
+
+const serviceList = z.record(z.string(), maybeList(z.string()));
+const failingChecks = z.array(consulCheck);
+const servicesPath = '/v1/catalog/services';
+const failingPath = '/v1/health/state/critical';
+/** Between two rounds at least. */
+const restMs = 250;
+
+/** Two answers that change when any instance comes, goes or fails. */
+interface Overview {
+  readonly services: ConsulAnswer<z.output<typeof serviceList>>;
+  readonly failing: ConsulAnswer<z.output<typeof failingChecks>>;
+}
+
+/**
+ * Consul. Two queries wait for any change, and a round then reads all wanted services. A waiting query for each service
+ * would be quicker, but Consul allows a client only 200 connections.
+ */
+export class ConsulSource implements Source {
+  readonly #remote: Remote;
+
+  constructor(remote: Remote) {
+    this.#remote = remote;
+  }
+
+  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+    const { clock } = this.#remote;
+    let known = new Map<string, ConsulAnswer<readonly Found[]>>();
+    let lastIndex = 0;
+    for (;;) {
+      const beganMs = clock.monotonicMs();
+      let overview: Overview = { services: await this.#services(0, signal), failing: await this.#failing(0, signal) };
+      const isRestored = overview.services.index < lastIndex;
+      lastIndex = overview.services.index;
+      known = await this.#round(Object.keys(overview.services.value), isRestored ? new Map() : known, signal);
+      // Last, since rights may change during the round.
+      await checkAnonymous(this.#remote, signal);
+      const tookMs = clock.monotonicMs() - beganMs;
+      const services = new Map([...known].map(([name, { value }]) => [name, value]));
+      yield { kind: isRestored ? 'list-after-restart' : 'list', services };
+      await pause(clock, Math.max(restMs, tookMs / 2), signal);
+      for (
+        let next = await this.#next(overview, signal);
+        isSame(next, overview);
+        next = await this.#next(next, signal)
+      ) {
+        overview = next;
+        yield noNews;
+        await pause(clock, restMs, signal);
+      }
+    }
+  }
+
+  async #round(
+    listed: readonly string[],
+    before: ReadonlyMap<string, ConsulAnswer<readonly Found[]>>,
+    signal: AbortSignal,
+  ): Promise<Map<string, ConsulAnswer<readonly Found[]>>> {
+    const { names } = this.#remote;
+    // Consul takes names that differ only in case for one. Its own service is nothing to call.
+    const all = new Set((names.exact ?? listed).map((name) => name.toLowerCase()));
+    const wanted = [...all].filter((name) => name !== 'consul' && names.wants(name));
+    const answers = await inLanes(wanted, async (name) => {
+      const path = `/v1/health/service/${encodeURIComponent(name)}`;
+      const { index, value } = await askConsul(this.#remote, { path, signal }, z.array(entry));
+      const known = before.get(name);
+      const isKnown = known !== undefined && known.index === index && index > 0 && value.length > 0;
+      return [name, isKnown ? known : { index, value: foundIn(value) }] as const;
+    });
+    return new Map(answers);
+  }
+
+  /** The first of both queries that returns. */
+  async #next(known: Overview, signal: AbortSignal): Promise<Overview> {
+    const end = new AbortController();
+    const stop = (): void => end.abort();
+    signal.throwIfAborted();
+    signal.addEventListener('abort', stop);
+    try {
+      return await Promise.race([
+        this.#services(Math.max(1, known.services.index), end.signal).then((services) => ({ ...known, services })),
+        this.#failing(Math.max(1, known.failing.index), end.signal).then((failing) => ({ ...known, failing })),
+      ]);
+    } finally {
+      signal.removeEventListener('abort', stop);
+      stop();
+    }
+  }
+
+  #services(index: number, signal: AbortSignal): Promise<Overview['services']> {
+    const needsAll = this.#remote.names.exact === undefined;
+    return askConsul(this.#remote, { path: servicesPath, signal, ...waitFor(index) }, serviceList, !needsAll);
+  }
+
+  #failing(index: number, signal: AbortSignal): Promise<Overview['failing']> {
+    return askConsul(this.#remote, { path: failingPath, signal, ...waitFor(index) }, failingChecks, true);
+  }
+}
+
+function waitFor(index: number): { query?: Record<string, string | number>; waitMs?: number } {
+  const waitMs = remoteBounds.watchMs;
+  return index === 0 ? {} : { query: { index, wait: `${waitMs}ms` }, waitMs };
+}
+
+/** The index of the checks also rises if only their output changes. */
+function isSame(next: Overview, before: Overview): boolean {
+  const textOf = ({ failing }: Overview): string => JSON.stringify(failing.value);
+  return next.services.index === before.services.index && textOf(next) === textOf(before);
+}
+
+function foundIn(entries: readonly Entry[]): readonly Found[] {
+  // The node tells a copy even if its metadata was lost.
+  const originals = entries.filter(({ Node: node }) => !node.Node.startsWith(copyNodePrefix));
+  const counts = new Map<string, number>();
+  for (const { Service: service } of originals) counts.set(service.ID, (counts.get(service.ID) ?? 0) + 1);
+  return originals.map((each) => {
+    const { ID: id, Service: name } = each.Service;
+    // An id is unique only on its node, and by default it is the name of the service.
+    return foundOf(id === name || counts.get(id) !== 1 ? `${id}.${each.Node.Node}` : id, each);
+  });
+}
+
+function foundOf(id: string, { Checks: checks, Node: node, Service: service }: Entry): Found {
+  if (service.Kind !== '' && service.Kind !== 'typical') return { id, reason: "it is a part of Consul's service mesh" };
+  const { Address: address, Meta: metadata, Port: port, Tags: tags, Weights: weights } = service;
+  const failing = checks.filter(({ Status: status }) => status === 'critical');
+  const isInMaintenance = failing.some(({ CheckID: check }) => /^_(?:node|service)_maintenance/.test(check));
+  const checked = ['http', 'grpc'].find((type) =>
+    checks.some((check) => check.Type === type && check.ServiceID !== ''),
+  );
+  const bySpring = metadata['secure'] === undefined ? undefined : metadata['secure'] === 'true' ? 'https' : 'http';
+  const protocol = metadata['protocol'] ?? bySpring ?? checked ?? 'tcp';
+  return {
+    ...described(metadata),
+    id,
+    place: `node ${node.Node}`,
+    endpoints: [{ name: 'main', protocol, address: address || node.Address, port }],
+    tags,
+    weight: (weights?.Passing ?? 1) * 100,
+    status: isInMaintenance ? 'draining' : failing.length > 0 ? 'down' : 'up',
+  };
+}

@@ -1,0 +1,129 @@
+import * as z from 'zod';
+import { clusterKey, syncKey } from '../../base/copy-marks.ts';
+import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
+import { inLanes } from '../lanes.ts';
+import { askConsul, checkAnonymous, consulCheck, consulService, copyNodePrefix } from './consul-answers.ts';
+import { maybeList } from './fields.ts';
+import { type Remote, StatusError } from './remote-http.ts';
+
+type Service = Omit<z.output<typeof consulService>, 'Kind'>;
+
+const nodeServices = z.object({ Services: maybeList(consulService) }).nullable();
+
+/** As Consul has them. */
+const metaBounds = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
+const weightMax = 65_535;
+
+/** Copies in the catalog of Consul, on a node of their own: an agent would remove what it has not registered. */
+export class ConsulTarget implements Target {
+  readonly #remote: Remote;
+  readonly #node: string;
+
+  constructor(remote: Remote) {
+    this.#remote = remote;
+    this.#node = `${copyNodePrefix}${remote.config.name}`;
+  }
+
+  async read(signal: AbortSignal): Promise<readonly Copy[]> {
+    const remote = this.#remote;
+    const services = await askConsul(remote, { path: `/v1/catalog/node-services/${this.#node}`, signal }, nodeServices);
+    const checks = await askConsul(remote, { path: `/v1/health/node/${this.#node}`, signal }, z.array(consulCheck));
+    await checkAnonymous(remote, signal);
+    const statuses = new Map(checks.value.map((check) => [check.ServiceID, check.Status]));
+    // Without its check, Consul's clients would call it.
+    return (services.value?.Services ?? []).map((service) => copyOf(service, statuses.get(service.ID) ?? ''));
+  }
+
+  copyOf(service: string, original: Original): Copy | Unusable {
+    const { endpoints, metadata, region, status, tags = [], version, weight = 100, zone } = original;
+    const [endpoint] = endpoints;
+    // All copies share one node, and ids of Rollcall are unique only within a service.
+    const id = `${service}:${original.id}@rollcall`;
+    if (endpoint === undefined) return { id, reason: 'it has no endpoint' };
+    if (service === 'consul') return { id, reason: 'Consul keeps this name for its servers; use `rename`' };
+    const { address, port, protocol } = endpoint;
+    const secure = protocol === 'https' ? 'true' : undefined;
+    const own = {
+      [syncKey]: this.#remote.config.name,
+      [clusterKey]: this.#remote.cluster,
+      protocol,
+      secure,
+      version,
+      zone,
+      region,
+    };
+    const passing = Math.min(weightMax, Math.max(1, Math.round(weight / 100)));
+    const fields = { ID: id, Service: service, Address: address, Port: port, Tags: [...tags] };
+    return copyOf(
+      { ...fields, Meta: metaOf(own, metadata ?? {}), Weights: { Passing: passing } },
+      status === 'up' ? 'passing' : 'critical',
+    );
+  }
+
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]> {
+    const results = await inLanes(copies, async (copy) => {
+      const { service, status } = JSON.parse(copy.content) as { readonly service: Service; readonly status: string };
+      const output = 'A copy. `rollcall explain` says why the original can be called, or why not.';
+      const registration = {
+        // Each copy has an address of its own.
+        Address: '127.0.0.1',
+        NodeMeta: { 'external-node': 'true', 'external-source': 'rollcall' },
+        Service: { ...service, Weights: { ...service.Weights, Warning: 1 } },
+        Check: { CheckID: `service:${copy.id}`, Name: 'Rollcall', ServiceID: copy.id, Status: status, Output: output },
+      };
+      try {
+        await this.#change('register', registration, signal);
+        return [];
+      } catch (error) {
+        // Consul refuses some content with 500.
+        const isOfCopy =
+          error instanceof StatusError &&
+          ([400, 413].includes(error.status) ||
+            (error.status === 403 && error.detail.includes("'service:write'")) ||
+            /invalid service|service meta/i.test(error.detail));
+        if (!isOfCopy) throw error;
+        return [{ copy, reason: `Consul refuses it: ${error.detail}` }];
+      }
+    });
+    return results.flat();
+  }
+
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
+    await inLanes(copies, ({ id }) => this.#change('deregister', { ServiceID: id }, signal));
+  }
+
+  async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
+    const call = { path: `/v1/health/service/${encodeURIComponent(service)}`, query: { passing: 'true' }, signal };
+    const { value } = await askConsul(this.#remote, call, z.array(z.object({ Node: z.object({ Node: z.string() }) })));
+    return value.some(({ Node: node }) => node.Node !== this.#node);
+  }
+
+  clear(signal: AbortSignal): Promise<void> {
+    return this.#change('deregister', {}, signal);
+  }
+
+  async #change(verb: string, fields: object, signal: AbortSignal): Promise<void> {
+    const { config, http } = this.#remote;
+    const body = { Datacenter: config.scope, Node: this.#node, ...fields };
+    await http.json({ method: 'PUT', path: `/v1/catalog/${verb}`, body, signal }, z.literal(true));
+  }
+}
+
+function copyOf({ Address, ID, Meta, Port, Service, Tags, Weights }: Service, status: string): Copy {
+  const sorted = Object.fromEntries(Object.entries(Meta).sort(([a], [b]) => (a < b ? -1 : 1)));
+  const service = { ID, Service, Address, Port, Tags, Meta: sorted, Weights: { Passing: Weights?.Passing ?? 1 } };
+  const cluster = Meta[clusterKey];
+  const content = JSON.stringify({ service, status });
+  return { service: Service, id: ID, isCallable: status !== 'critical', content, ...(cluster && { cluster }) };
+}
+
+/** As much as Consul takes, the first ones first. */
+function metaOf(...groups: readonly Readonly<Record<string, string | undefined>>[]): Record<string, string> {
+  const meta = new Map<string, string>();
+  for (const [given, value = ''] of groups.flatMap((group) => Object.entries(group))) {
+    const key = given.replace(/[^\w-]/g, '-').slice(0, metaBounds.keyUnitsMax);
+    const fits = meta.size < metaBounds.pairsMax && Buffer.byteLength(value) <= metaBounds.valueBytesMax;
+    if (fits && value !== '' && !meta.has(key) && !key.startsWith('consul-')) meta.set(key, value);
+  }
+  return Object.fromEntries(meta);
+}

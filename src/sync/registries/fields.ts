@@ -1,0 +1,53 @@
+// What records of several registries have in common.
+import * as z from 'zod';
+import { parseHostPort } from '../../server/config-fields.ts';
+import type { Endpoint } from '../../client/types.ts';
+import type { Original } from '../connector.ts';
+
+/** Go and Java write an empty list as null, or leave it out. */
+export function maybeList<Item extends z.ZodType>(item: Item) {
+  return z
+    .array(item)
+    .nullish()
+    .transform((items) => items ?? []);
+}
+
+export const maybeText = z
+  .string()
+  .nullish()
+  .transform((text) => text ?? '');
+
+/** Free metadata. What is no text becomes JSON, and anything but an object counts as empty. */
+export const pairs = z
+  .unknown()
+  .optional()
+  .transform((value): Readonly<Record<string, string>> => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return {};
+    // Java's programs name the class of the map.
+    const entries = Object.entries(value).filter(([key]) => key !== '@class');
+    return Object.fromEntries(
+      entries.map(([key, each]) => [key, typeof each === 'string' ? each : JSON.stringify(each)]),
+    );
+  });
+
+/** What programs usually say in their metadata if the registry has no field for it. */
+export function described(metadata: Readonly<Record<string, string>>): Omit<Original, 'id' | 'endpoints' | 'status'> {
+  const { region, version, weight = '', zone } = metadata;
+  return { metadata, region, version, zone, weight: /^\d{1,7}$/.test(weight) ? Number(weight) : undefined };
+}
+
+/** A plain port and one for TLS, as Java's registries have them. The one for TLS is preferred. */
+export function webEndpoints(address: string, port: number | undefined, securePort: number | undefined): Endpoint[] {
+  return [
+    ...(securePort === undefined ? [] : [{ name: 'https', protocol: 'https', address, port: securePort }]),
+    ...(port === undefined ? [] : [{ name: 'http', protocol: 'http', address, port }]),
+  ];
+}
+
+/** Of `grpc://10.0.0.7:9000?x=y`. Undefined: the text has no scheme, host or port. */
+export function endpointAt(url: string): Endpoint | undefined {
+  const [, scheme = '', server = ''] = /^([a-z][a-z0-9+.-]*):\/\/([^/?#]*)/i.exec(url) ?? [];
+  const parsed = parseHostPort(server.slice(server.lastIndexOf('@') + 1));
+  const protocol = scheme.toLowerCase();
+  return parsed && { name: protocol, protocol, address: parsed.host, port: parsed.port };
+}

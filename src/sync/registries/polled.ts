@@ -1,0 +1,24 @@
+import { isDeepStrictEqual } from 'node:util';
+import { pause } from '../../client/connection/backoff.ts';
+import type { Found, News, Source } from '../connector.ts';
+import type { Remote } from './remote-http.ts';
+
+type Services = ReadonlyMap<string, readonly Found[]>;
+
+/** A source that tells nobody of changes, and is asked again and again. */
+export function polled({ clock, config }: Remote, list: (signal: AbortSignal) => Promise<Services>): Source {
+  return {
+    async *follow(signal): AsyncGenerator<News> {
+      for (let before: Services = new Map(); !signal.aborted; ) {
+        const beganMs = clock.monotonicMs();
+        const services = new Map(await list(signal));
+        const tookMs = clock.monotonicMs() - beganMs;
+        for (const [name, found] of before) if (isDeepStrictEqual(services.get(name), found)) services.set(name, found);
+        before = services;
+        yield { kind: 'list', services };
+        // A large registry gets at least as much rest as work.
+        await pause(clock, Math.max(config.pollEvery - tookMs, tookMs), signal);
+      }
+    },
+  };
+}

@@ -1,0 +1,107 @@
+// An original of another registry as an instance of Rollcall. What does not fit is dropped, so that it can be called.
+import { createHash } from 'node:crypto';
+import { apiBounds } from '../../api/bounds.ts';
+import { checkAddress, checkService } from '../../api/field-checks.ts';
+import { originKey, syncKey } from '../../base/copy-marks.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { placedId } from '../../base/placed-id.ts';
+import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
+import type { Copy, Original, Unusable } from '../connector.ts';
+
+const originUnitsMax = 512;
+
+export interface Naming {
+  /** Of the sync. */
+  readonly name: string;
+  readonly service: string;
+  /** The name of the service in the source. */
+  readonly from: string;
+}
+
+export function copyInRollcall(original: Original, { from, name, service }: Naming): Copy | Unusable {
+  const id = idOf(original.id, name);
+  const endpoints = endpointsOf(original.endpoints);
+  if (endpoints.length === 0) return { id, reason: 'it has no port' };
+  try {
+    checkService('its service', service);
+    for (const { address } of endpoints) checkAddress('its address', address);
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error;
+    return { id, reason: error.message.replace(': ', ' ') };
+  }
+  const { place, status, tags = [], weight = 100 } = original;
+  const origin = [`${from}/${original.id} in ${name}`, place].filter(Boolean).join(', ').slice(0, originUnitsMax);
+  return copyOfInstance({
+    service,
+    id,
+    endpoints,
+    status,
+    version: fitting(original.version, apiBounds.versionBytesMax),
+    weight: Math.max(0, Math.min(Math.round(weight), apiBounds.weightMax)),
+    tags: [...new Set(tags.map((tag) => fitting(tag, apiBounds.tagBytesMax)))]
+      .filter(Boolean)
+      .slice(0, apiBounds.tagsMax),
+    metadata: metadataOf({ [syncKey]: name, [originKey]: origin }, original.metadata ?? {}),
+    region: fitting(original.region, apiBounds.localityBytesMax),
+    zone: fitting(original.zone, apiBounds.localityBytesMax),
+  });
+}
+
+type Fields = Pick<Instance, Exclude<keyof InstanceInput, 'namespace' | 'check' | 'moreChecks' | 'consul'>>;
+
+/** The same text for an instance that is to be written, and for that instance as the members return it. */
+export function copyOfInstance(instance: Fields): Copy {
+  const { id, region, service, status, tags, version, weight, zone } = instance;
+  const endpoints = instance.endpoints.map(({ address, name, port, protocol }) => ({ name, protocol, address, port }));
+  const metadata = Object.fromEntries(Object.entries(instance.metadata).sort(([a], [b]) => (a < b ? -1 : 1)));
+  const content = JSON.stringify({ endpoints, status, version, weight, tags, metadata, region, zone });
+  return { service, id, isCallable: status === 'up', content };
+}
+
+function idOf(id: string, name: string): string {
+  const whole = placedId(id, name);
+  if (whole.length <= apiBounds.idBytesMax) return whole;
+  return `${whole.slice(0, 128)}~${createHash('sha256').update(id).digest('hex').slice(0, 32)}@${name}`;
+}
+
+function endpointsOf(given: readonly Endpoint[]): readonly Endpoint[] {
+  const plain = (text: string, unitsMax: number): string =>
+    text
+      .toLowerCase()
+      .replace(/[^a-z0-9.-]/g, '-')
+      .slice(0, unitsMax);
+  const names = new Set<string>();
+  return given
+    .filter(({ port }) => Number.isInteger(port) && port > 0 && port <= apiBounds.portMax)
+    .slice(0, apiBounds.endpointsMax)
+    .map(({ address, name, port, protocol }) => {
+      const first = plain(name, apiBounds.endpointNameBytesMax - 8) || 'main';
+      let own = first;
+      for (let count = 2; names.has(own); count++) own = `${first}-${count}`;
+      names.add(own);
+      return { name: own, protocol: plain(protocol, apiBounds.protocolBytesMax) || 'tcp', address, port };
+    });
+}
+
+/** Half of a pair of surrogates would come back as another character, and the copy would never be equal. */
+function wellFormed(text: string): string {
+  return Buffer.from(text).toString();
+}
+
+function fitting(text: string | undefined, bytesMax: number): string {
+  return text === undefined || Buffer.byteLength(text) > bytesMax ? '' : wellFormed(text);
+}
+
+/** The first ones first. */
+function metadataOf(...groups: readonly Readonly<Record<string, string>>[]): Readonly<Record<string, string>> {
+  const metadata = new Map<string, string>();
+  let room: number = apiBounds.metadataBytesMax;
+  for (const [given, value] of groups.flatMap((group) => Object.entries(group))) {
+    const key = fitting(given, apiBounds.metadataKeyBytesMax);
+    const bytes = Buffer.byteLength(key) + Buffer.byteLength(value);
+    if (key === '' || metadata.has(key) || bytes > room || metadata.size === apiBounds.metadataPairsMax) continue;
+    metadata.set(key, wellFormed(value));
+    room -= bytes;
+  }
+  return Object.fromEntries(metadata);
+}

@@ -1,0 +1,82 @@
+import { callableSet } from '../../base/choose-instances.ts';
+import { choosableOf } from '../../client/resolve/choosable.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { Instance, WatchBatch } from '../../client/types.ts';
+import { nodeService } from '../../consul/written.ts';
+import { type Found, type News, type Source, SyncError } from '../connector.ts';
+
+/** Rollcall: the instances of one namespace. */
+export class RollcallSource implements Source {
+  readonly #client: RollcallClient;
+  readonly #namespace: string;
+  readonly #cluster: string;
+
+  /** @param cluster The id that the copies get. */
+  constructor(client: RollcallClient, namespace: string, cluster: string) {
+    this.#client = client;
+    this.#namespace = namespace;
+    this.#cluster = cluster;
+  }
+
+  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+    const options = { namespace: this.#namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
+    const watch = this.#client.watch(options);
+    const services = new Map<string, Map<string, Instance>>();
+    const changed = new Set<string>();
+    let kind: News['kind'] = 'events';
+    for await (const batch of watch) {
+      if (batch.header.clusterId !== this.#cluster) throw new SyncError('another cluster answers at these addresses');
+      if (batch.kind === 'snapshot' || batch.kind === 'reset') {
+        services.clear();
+        kind = 'list';
+      }
+      apply(batch, services, changed);
+      // What has arrived meanwhile is written together.
+      if (watch.hasQueued) continue;
+      yield {
+        kind,
+        services: new Map([...changed].map((name) => [name, foundIn([...(services.get(name)?.values() ?? [])])])),
+      };
+      changed.clear();
+      kind = 'events';
+    }
+  }
+}
+
+function apply({ events }: WatchBatch, services: Map<string, Map<string, Instance>>, changed: Set<string>): void {
+  for (const event of events) {
+    const { id, service } = event.kind === 'put' ? event.instance : event.key;
+    // Its instances stand for nodes of Consul's interface.
+    if (service === nodeService) continue;
+    const instances = services.get(service) ?? new Map<string, Instance>();
+    if (event.kind === 'put') instances.set(id, event.instance);
+    else instances.delete(id);
+    if (instances.size === 0) services.delete(service);
+    else services.set(service, instances);
+    changed.add(service);
+  }
+}
+
+/** Callers on the other side get the same answer as those of Rollcall, also if it is degraded. */
+function foundIn(instances: readonly Instance[]): readonly Found[] {
+  const set = callableSet(
+    instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),
+  );
+  const called = new Set(set.instances.map(({ id }) => id));
+  return instances.map((instance): Found => {
+    const { endpoints, id, metadata, region, tags, version, weight, zone } = instance;
+    const reachable = endpoints.filter(({ port }) => port !== 0);
+    if (reachable.length === 0) return { id, reason: 'it has no port' };
+    return {
+      id,
+      endpoints: reachable,
+      metadata,
+      region,
+      tags,
+      version,
+      weight,
+      zone,
+      status: called.has(id) ? 'up' : 'down',
+    };
+  });
+}

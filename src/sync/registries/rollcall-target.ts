@@ -1,0 +1,185 @@
+import { apiBounds } from '../../api/bounds.ts';
+import { syncKey } from '../../base/copy-marks.ts';
+import { ClientError, type ClientReason } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { InstanceInput, Lifetime } from '../../client/types.ts';
+import type { RegistryConfig } from '../config.ts';
+import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
+import { inLanes } from '../lanes.ts';
+import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
+
+/** If the sync dies, there is a day to repair it, and nothing stays for ever. */
+const leaseMs = apiBounds.ttlMsMax;
+const readMsMax = 120_000;
+/** A third of what a request may have: the content is counted in units of UTF-16. */
+const batchUnitsMax = 256 * 1024;
+
+const takenText = 'another instance has its id, and is left as it is';
+/** Refusals of one instance. */
+const reasons: ReadonlyMap<ClientReason, string> = new Map([
+  ['ALREADY_REGISTERED', takenText],
+  ['SUPERSEDED', takenText],
+  ['INVALID_FIELD', ''],
+  ['PERMISSION_DENIED', ''],
+]);
+
+interface Registered {
+  readonly incarnation: number;
+  readonly leaseId: number;
+}
+
+/** Copies in one namespace of Rollcall. Each write names the incarnation, so it never replaces a real registration. */
+export class RollcallTarget implements Target {
+  readonly #client: RollcallClient;
+  readonly #name: string;
+  readonly #namespace: string;
+  readonly #isPersistent: boolean;
+  /** By service and id. */
+  #registered = new Map<string, Registered>();
+  /** Of all copies; 0: there is none yet. */
+  #leaseId = 0;
+
+  /** @param isPersistent The copies get no lease. */
+  constructor(client: RollcallClient, { name, namespace }: RegistryConfig, isPersistent: boolean) {
+    this.#client = client;
+    this.#name = name;
+    this.#namespace = namespace;
+    this.#isPersistent = isPersistent;
+  }
+
+  async read(signal: AbortSignal): Promise<readonly Copy[]> {
+    const instances = await this.#instances(signal);
+    this.#registered = new Map(
+      instances.map((each) => [keyOf(each), { incarnation: each.incarnation, leaseId: each.leaseId }]),
+    );
+    // The source has just answered, so the lease may be renewed.
+    if (!this.#isPersistent)
+      this.#leaseId = await this.#renewed([this.#leaseId, ...instances.map(({ leaseId }) => leaseId)], signal);
+    const isOwn = (leaseId: number): boolean => leaseId === this.#leaseId && (this.#isPersistent || leaseId !== 0);
+    return instances.map((each) => ({ ...copyOfInstance(each), ...(isOwn(each.leaseId) ? {} : { content: '' }) }));
+  }
+
+  /** Keeps the copies while the source is silent. */
+  async renew(signal: AbortSignal): Promise<void> {
+    const known = this.#leaseId === 0 ? (await this.#instances(signal)).map(({ leaseId }) => leaseId) : [this.#leaseId];
+    await this.#renewed(known, signal);
+  }
+
+  copyOf(service: string, original: Original, from: string): Copy | Unusable {
+    return copyInRollcall(original, { name: this.#name, service, from });
+  }
+
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]> {
+    if (!this.#isPersistent) this.#leaseId ||= (await this.#client.grantLease({ ttlMs: leaseMs, signal })).leaseId;
+    // An update keeps the incarnation, so that callers do not take the instance for a new one.
+    const isChange = (copy: Copy): boolean => this.#registered.get(keyOf(copy))?.leaseId === this.#leaseId;
+    const changes = copies.filter(isChange);
+    const refusals: RefusedCopy[] = [];
+    for (const batch of batchesOf(copies.filter((copy) => !isChange(copy))))
+      await this.#register(batch, refusals, signal);
+    await inLanes(changes, async (copy) => {
+      const incarnation = this.#registered.get(keyOf(copy))?.incarnation ?? 0;
+      try {
+        await this.#client.update({ instance: this.#instanceOf(copy), incarnation, signal });
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.reason !== 'UNKNOWN_INSTANCE')
+          return void refusals.push(refusalOf(copy, error));
+        this.#registered.delete(keyOf(copy));
+        await this.#register([copy], refusals, signal);
+      }
+    });
+    return refusals;
+  }
+
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
+    await inLanes(copies, async (copy) => {
+      const { incarnation } = this.#registered.get(keyOf(copy)) ?? {};
+      if (incarnation === undefined) return;
+      const key = { namespace: this.#namespace, service: copy.service, id: copy.id };
+      await this.#client
+        .deregister({ ...key, incarnation, reason: `the sync ${this.#name} no longer copies it`, signal })
+        .catch((error: unknown) => {
+          if (!(error instanceof ClientError) || error.reason !== 'SUPERSEDED') throw error;
+        });
+      this.#registered.delete(keyOf(copy));
+    });
+  }
+
+  async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
+    const filter = { callable: true, except: [this.#ownFilter] };
+    const { endpoints } = await this.#client.resolve(service, { namespace: this.#namespace, filter, limit: 1, signal });
+    return endpoints.length > 0;
+  }
+
+  get #ownFilter() {
+    return { metadata: [{ key: syncKey, equals: this.#name }] };
+  }
+
+  async #instances(signal: AbortSignal) {
+    const options = { namespace: this.#namespace, filter: this.#ownFilter, timeoutMs: readMsMax, signal };
+    return (await this.#client.discoverStream(options)).instances;
+  }
+
+  /** The first of these leases that this identity can renew; 0: none. */
+  async #renewed(leaseIds: readonly number[], signal: AbortSignal): Promise<number> {
+    for (const leaseId of new Set(leaseIds)) {
+      try {
+        // Any program may write the mark into its metadata, and the copies must not end with its session.
+        if (leaseId !== 0 && (await this.#client.renewLease({ leaseId, signal })).ttlMs === leaseMs) return leaseId;
+      } catch (error) {
+        if (!(error instanceof ClientError) || !['UNKNOWN_LEASE', 'PERMISSION_DENIED'].includes(error.reason))
+          throw error;
+      }
+    }
+    return 0;
+  }
+
+  /** A batch is refused as a whole: its halves find the instances that are to blame. */
+  async #register(batch: readonly Copy[], refusals: RefusedCopy[], signal: AbortSignal): Promise<void> {
+    const lifetime: Lifetime = this.#isPersistent ? { persistent: true } : { leaseId: this.#leaseId };
+    const instances = batch.map((copy) => {
+      const ifIncarnation = this.#registered.get(keyOf(copy))?.incarnation;
+      return { ...this.#instanceOf(copy), ifIncarnation, ifAbsent: ifIncarnation === undefined };
+    });
+    try {
+      const { leaseId, results } = await this.#client.batchRegister({ instances, lifetime, signal });
+      for (const [i, copy] of batch.entries()) {
+        this.#registered.set(keyOf(copy), { incarnation: results[i]?.incarnation ?? 0, leaseId });
+      }
+    } catch (error) {
+      const refusal = refusalOf(batch[0] as Copy, error);
+      if (batch.length === 1) return void refusals.push(refusal);
+      const middle = Math.floor(batch.length / 2);
+      for (const half of [batch.slice(0, middle), batch.slice(middle)]) await this.#register(half, refusals, signal);
+    }
+  }
+
+  #instanceOf({ content, id, service }: Copy): InstanceInput {
+    return { ...(JSON.parse(content) as InstanceInput), namespace: this.#namespace, service, id };
+  }
+}
+
+/** Throws an error that is not about this copy. */
+function refusalOf(copy: Copy, error: unknown): RefusedCopy {
+  if (!(error instanceof ClientError) || !reasons.has(error.reason)) throw error;
+  return { copy, reason: reasons.get(error.reason) || `Rollcall refuses it: ${error.message}` };
+}
+
+function batchesOf(copies: readonly Copy[]): readonly (readonly Copy[])[] {
+  const batches: Copy[][] = [];
+  let units = Number.POSITIVE_INFINITY;
+  for (const copy of copies) {
+    const own = copy.content.length + copy.service.length + copy.id.length + apiBounds.namespaceBytesMax;
+    if (units + own > batchUnitsMax || batches.at(-1)?.length === apiBounds.batchItemsMax) {
+      batches.push([]);
+      units = 0;
+    }
+    batches.at(-1)?.push(copy);
+    units += own;
+  }
+  return batches;
+}
+
+function keyOf({ id, service }: { readonly service: string; readonly id: string }): string {
+  return `${service}/${id}`;
+}
