@@ -4,7 +4,7 @@ import { SyncError } from '../connector.ts';
 import { maybeList, maybeText, pairs } from './fields.ts';
 import type { Call, Remote } from './remote-http.ts';
 
-/** The name of the node that has the copies of a sync begins with this. */
+/** The names of the nodes with copies begin with this. */
 export const copyNodePrefix = 'rollcall-sync-';
 
 export const consulService = z.object({

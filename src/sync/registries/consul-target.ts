@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { idHashOf } from '../../base/choose-instances.ts';
 import { clusterKey, syncKey } from '../../base/copy-marks.ts';
 import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
 import { inLanes } from '../lanes.ts';
@@ -13,31 +14,36 @@ const nodeServices = z.object({ Services: maybeList(consulService) }).nullable()
 /** As Consul has them. */
 const metaBounds = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
 const weightMax = 65_535;
+/** Consul reads all services of a node for each change on it. Another number would lose the copies that are there. */
+const nodesMax = 128;
 
-/** Copies in the catalog of Consul, on a node of their own: an agent would remove what it has not registered. */
+/** Copies in the catalog of Consul, on nodes of their own: an agent would remove what it has not registered. */
 export class ConsulTarget implements Target {
   readonly #remote: Remote;
-  readonly #node: string;
+  readonly #nodePrefix: string;
 
   constructor(remote: Remote) {
     this.#remote = remote;
-    this.#node = `${copyNodePrefix}${remote.config.name}`;
+    this.#nodePrefix = `${copyNodePrefix}${remote.config.name}-`;
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     const remote = this.#remote;
-    const services = await askConsul(remote, { path: `/v1/catalog/node-services/${this.#node}`, signal }, nodeServices);
-    const checks = await askConsul(remote, { path: `/v1/health/node/${this.#node}`, signal }, z.array(consulCheck));
+    const copies = await inLanes(await this.#nodes(signal), async (node) => {
+      const services = await askConsul(remote, { path: `/v1/catalog/node-services/${node}`, signal }, nodeServices);
+      const checks = await askConsul(remote, { path: `/v1/health/node/${node}`, signal }, z.array(consulCheck));
+      const statuses = new Map(checks.value.map((check) => [check.ServiceID, check.Status]));
+      // One that has lost its check differs from every copy, and is written again.
+      return (services.value?.Services ?? []).map((service) => copyOf(service, statuses.get(service.ID) ?? ''));
+    });
     await checkAnonymous(remote, signal);
-    const statuses = new Map(checks.value.map((check) => [check.ServiceID, check.Status]));
-    // Without its check, Consul's clients would call it.
-    return (services.value?.Services ?? []).map((service) => copyOf(service, statuses.get(service.ID) ?? ''));
+    return copies.flat();
   }
 
   copyOf(service: string, original: Original): Copy | Unusable {
     const { endpoints, metadata, region, status, tags = [], version, weight = 100, zone } = original;
     const [endpoint] = endpoints;
-    // All copies share one node, and ids of Rollcall are unique only within a service.
+    // Services share the nodes, and ids of Rollcall are unique only within a service.
     const id = `${service}:${original.id}@rollcall`;
     if (endpoint === undefined) return { id, reason: 'it has no endpoint' };
     if (service === 'consul') return { id, reason: 'Consul keeps this name for its servers; use `rename`' };
@@ -65,9 +71,10 @@ export class ConsulTarget implements Target {
       const { service, status } = JSON.parse(copy.content) as { readonly service: Service; readonly status: string };
       const output = 'A copy. `rollcall explain` says why the original can be called, or why not.';
       const registration = {
+        Node: this.#nodeOf(copy),
         // Each copy has an address of its own.
         Address: '127.0.0.1',
-        NodeMeta: { 'external-node': 'true', 'external-source': 'rollcall' },
+        NodeMeta: { 'external-node': 'true', 'external-source': 'rollcall', [syncKey]: this.#remote.config.name },
         Service: { ...service, Weights: { ...service.Weights, Warning: 1 } },
         Check: { CheckID: `service:${copy.id}`, Name: 'Rollcall', ServiceID: copy.id, Status: status, Output: output },
       };
@@ -89,22 +96,42 @@ export class ConsulTarget implements Target {
   }
 
   async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
-    await inLanes(copies, ({ id }) => this.#change('deregister', { ServiceID: id }, signal));
+    await inLanes(copies, (copy) =>
+      this.#change('deregister', { Node: this.#nodeOf(copy), ServiceID: copy.id }, signal),
+    );
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
     const call = { path: `/v1/health/service/${encodeURIComponent(service)}`, query: { passing: 'true' }, signal };
     const { value } = await askConsul(this.#remote, call, z.array(z.object({ Node: z.object({ Node: z.string() }) })));
-    return value.some(({ Node: node }) => node.Node !== this.#node);
+    return value.some(({ Node: node }) => !this.#isOwn(node.Node));
   }
 
-  clear(signal: AbortSignal): Promise<void> {
-    return this.#change('deregister', {}, signal);
+  async clear(signal: AbortSignal): Promise<void> {
+    await inLanes(await this.#nodes(signal), (node) => this.#change('deregister', { Node: node }, signal));
+  }
+
+  async #nodes(signal: AbortSignal): Promise<readonly string[]> {
+    const call = {
+      path: '/v1/catalog/nodes',
+      query: { 'node-meta': `${syncKey}:${this.#remote.config.name}` },
+      signal,
+    };
+    const { value } = await askConsul(this.#remote, call, z.array(z.object({ Node: z.string() })));
+    return value.map(({ Node: node }) => node).filter((node) => this.#isOwn(node));
+  }
+
+  #nodeOf({ id }: Copy): string {
+    return `${this.#nodePrefix}${(idHashOf(id) >>> 0) % nodesMax}`;
+  }
+
+  #isOwn(node: string): boolean {
+    return node.startsWith(this.#nodePrefix) && /^\d+$/.test(node.slice(this.#nodePrefix.length));
   }
 
   async #change(verb: string, fields: object, signal: AbortSignal): Promise<void> {
     const { config, http } = this.#remote;
-    const body = { Datacenter: config.scope, Node: this.#node, ...fields };
+    const body = { Datacenter: config.scope, ...fields };
     await http.json({ method: 'PUT', path: `/v1/catalog/${verb}`, body, signal }, z.literal(true));
   }
 }
