@@ -31,6 +31,9 @@ listen:
   # Further host names by which clients call listen.web, such as ["registry.example.com"]. The member knows those in
   # initialMembers and in its certificate. Default: []
   webNames: []
+  # What speaks HTTP/2 on listen.client: rollcall, or grpc-js, the slower server of version 0.1. Write grpc-js only if a
+  # client has trouble, and report that. Default: rollcall
+  wire: rollcall
 
 # The name of the cluster, the same in every member's file. Consul's clients see it as their datacenter. Default: dc1
 clusterName: dc1

@@ -1,21 +1,21 @@
-import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { type Metadata, status } from '@grpc/grpc-js';
-import { connectionIdOf } from '../auth/connections.ts';
 import { bearerToken, type Credentials, type Verdict } from '../auth/credentials.ts';
 import type { Identity } from '../auth/identity.ts';
 import type { StreamRefusal } from '../transport/stream-guard.ts';
 
 /** The part of a grpc-js call that says who calls. */
 export interface CredentialedCall {
-  readonly metadata?: Metadata;
+  readonly metadata?: Pick<Metadata, 'get'>;
+  /** A call of grpc-js has it in `connectionHeader`. */
+  readonly connectionId?: string;
   getPeer(): string;
 }
 
 /** Health checks and reflection need no credential. */
 const openPath = /^\/grpc\.(?:health|reflection)\./;
 
-/** A call of grpc-js does not show its connection. So each call gets this header here, whatever its client has sent. */
-const connectionHeader = 'rollcall-connection';
+/** A call of grpc-js does not show its connection. So each call gets this header, whatever its client has sent. */
+export const connectionHeader = 'rollcall-connection';
 
 /** Finds out who makes a call. */
 export class Callers {
@@ -28,12 +28,11 @@ export class Callers {
   }
 
   /** Why a call is refused before anything of it is read; undefined: it is not. Each call has to pass here first. */
-  refusal(path: string, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): StreamRefusal | undefined {
-    const connectionId = connectionIdOf(stream.session?.socket);
-    headers[connectionHeader] = connectionId;
-    if (openPath.test(path) || headers.authorization !== undefined) return undefined;
-    const refusal = this.#credentials.refusalOf(connectionId);
-    return refusal === undefined ? undefined : { code: status.UNAUTHENTICATED, message: refusal };
+  refusal(path: string, connectionId: string, hasToken: boolean): StreamRefusal | undefined {
+    const refusal = hasToken ? undefined : this.#credentials.refusalOf(connectionId);
+    return refusal === undefined || openPath.test(path)
+      ? undefined
+      : { code: status.UNAUTHENTICATED, message: refusal };
   }
 
   /** Wait for it before `of`. Undefined for most calls: nothing takes time. */
@@ -43,7 +42,7 @@ export class Callers {
 
   /** Throws UNAUTHENTICATED if neither the connection nor the call has a credential that counts. */
   of(call: CredentialedCall): Identity {
-    const connectionId = headerOf(call, connectionHeader) ?? '';
+    const connectionId = call.connectionId ?? headerOf(call, connectionHeader) ?? '';
     return this.#credentials.identityOf(connectionId, tokenOf(call), this.#verified.get(call));
   }
 }

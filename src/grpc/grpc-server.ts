@@ -1,4 +1,4 @@
-import { type ConnectionInjector, Server, ServerCredentials, type ServiceDefinition } from '@grpc/grpc-js';
+import type { ServiceDefinition } from '@grpc/grpc-js';
 import type { Access } from '../auth/access.ts';
 import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
@@ -7,13 +7,13 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
-import { guardSessions, guardStreams } from '../transport/stream-guard.ts';
 import type { CallContext } from './call-context.ts';
 import { Callers } from './callers.ts';
 import { ClientListener } from './client-listener.ts';
+import type { Wire, WireName, WireOptions } from './client-wire.ts';
+import { grpcJsWire } from './grpc-js-wire.ts';
 import type { GrpcService } from './grpc-service.ts';
 import { HealthService } from './health-service.ts';
-import { boundHeaderList, serverOptions } from './http2-settings.ts';
 import type { GrpcLimits } from './limits.ts';
 import { grpcLimits } from './limits.ts';
 import { LocalCalls } from './local-calls.ts';
@@ -21,6 +21,7 @@ import type { GrpcObserver, MethodName } from './observer.ts';
 import type { EndableStream, MovableStream, OpenStreams } from './open-streams.ts';
 import { reflectionServices } from './reflection-service.ts';
 import type { UnaryMethod } from './unary-call.ts';
+import { WireServer } from './wire/wire-server.ts';
 
 export interface GrpcServerOptions {
   /** Makes all services except health and reflection, which every member has. */
@@ -29,6 +30,8 @@ export interface GrpcServerOptions {
   readonly observer: GrpcObserver;
   /** Default `grpcLimits`. */
   readonly limits?: GrpcLimits;
+  /** Default `rollcall`. */
+  readonly wire?: WireName | undefined;
   /** Default: plaintext only. */
   readonly tls?: ClientTlsOptions | undefined;
   /** Default: everybody may do everything. */
@@ -53,8 +56,7 @@ export class GrpcServer {
   readonly calls: LocalCalls;
   readonly #clock: Clock;
   readonly #limits: GrpcLimits;
-  readonly #server: Server;
-  readonly #injector: ConnectionInjector;
+  readonly #wire: Wire;
   readonly #listener: ClientListener;
   readonly #health = new HealthService(['rollcall.v1.Registry']);
   readonly #streams: readonly OpenStreams<EndableStream>[];
@@ -84,21 +86,18 @@ export class GrpcServer {
     this.calls = new LocalCalls(context, unary);
     this.#clock = options.clock;
     this.#limits = limits;
-    this.#server = new Server(serverOptions(limits));
-    boundHeaderList(this.#server, limits);
-    guardStreams(this.#server, (path, stream, headers) => callers.refusal(path, stream, headers));
-    guardSessions(this.#server);
+    const wired: WireOptions = { clock: options.clock, limits, refusal: callers.refusal.bind(callers) };
+    this.#wire = options.wire === 'grpc-js' ? grpcJsWire(wired) : new WireServer(wired);
     const services: GrpcService[] = [...options.services(context), this.#health, ...reflectionServices()];
     for (const service of services) {
       if (service.permissions !== 'anybody') {
         assertGuarded(service.definition, service.permissions);
         rules?.permit(service.permissions);
       }
-      this.#server.addService(service.definition, service.implementation);
+      this.#wire.addService(service.definition, service.implementation);
     }
     this.#streams = services.flatMap(({ streams = [] }) => streams);
     this.#sessions = services.flatMap(({ sessions = [] }) => sessions);
-    this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     this.#listener = new ClientListener({
       clock: options.clock,
       limits,
@@ -106,7 +105,7 @@ export class GrpcServer {
       tls: options.tls?.source,
       onConnection: (socket) => {
         identities?.add(socket);
-        this.#injector.injectConnection(socket);
+        this.#wire.accept(socket);
       },
     });
   }
@@ -166,12 +165,12 @@ export class GrpcServer {
     const nowMs = this.#clock.monotonicMs();
     this.sendSessionsAway();
     for (const streams of this.#streams) streams.endAll(stopping);
-    this.#injector.drain(graceMs);
+    this.#wire.drain(graceMs);
     const leaveMs = Math.min(graceMs / 2, this.#limits.sessionLeaveMsMax);
     await this.#until(() => this.#sessions.every(({ size }) => size === 0), nowMs + leaveMs);
     for (const sessions of this.#sessions) sessions.endAll(stopping);
     await this.#until(() => this.#listener.connections === 0, nowMs + graceMs);
-    this.#server.forceShutdown();
+    this.#wire.close();
     this.#listener.destroyAll();
   }
 

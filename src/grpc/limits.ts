@@ -3,8 +3,7 @@ import { apiBounds } from '../api/bounds.ts';
 const kib = 1024;
 
 /**
- * Limits what a client can make a member hold or do before a use case runs. grpc-js has no limit of its own for most of
- * these: it gets them from here, or this folder enforces them.
+ * Limits what a client can make a member hold or do before a use case runs.
  */
 export interface GrpcLimits {
   /**
@@ -18,9 +17,20 @@ export interface GrpcLimits {
   readonly streamsPerConnectionMax: number;
   /** Names and values of one call's metadata as HTTP/2 counts them (32 bytes more an entry). Default 16 KiB. */
   readonly headerListBytesMax: number;
-  /** What HTTP/2 may hold for one connection, MB (10^6). Default 32. */
+  /** Frames of one header block. Default 9: one and its continuations. */
+  readonly headerFramesMax: number;
+  /** Unsent answers of one connection, MB (10^6); from there on, it gets no new streams. Default 32. */
   readonly sessionMemoryMb: number;
-  /** Silence on a connection before a ping, and the time limit for its answer. Defaults 20 s, 10 s. */
+  /** Unsent bytes in the socket of a connection; from there on, it is not read. Default 256 KiB. */
+  readonly socketBytesMax: number;
+  /** Requests above 64 KiB that one connection may send at a time, together. The others wait. Default 8 MiB. */
+  readonly largeRequestsBytesMax: number;
+  /** Frames that bring no call forward: so many at once, and so many a second. Defaults 1,000 and 100. */
+  readonly idleFramesMax: number;
+  readonly idleFramesPerSecond: number;
+  /** From the last byte for a client until its socket is destroyed. Default 5 s. */
+  readonly closeMsMax: number;
+  /** Time between two pings, and the time limit for its answer. Defaults 20 s, 10 s. */
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
   /** A connection without any call is closed after this. Default 15 min. */
@@ -48,7 +58,7 @@ export interface GrpcLimits {
    */
   readonly sessionUnsentEndMax: number;
   /**
-   * Unsent bytes of one watch stream inside grpc-js and HTTP/2. Each client that stops reading costs this and one
+   * Unsent bytes of one watch stream inside HTTP/2. Each client that stops reading costs this and one
    * response. About what HTTP/2 sends at once. Default 64 KiB.
    */
   readonly watchQueueBytesMax: number;
@@ -61,7 +71,13 @@ export const grpcLimits: GrpcLimits = {
   sendBytesMax: apiBounds.pageBytesMax + 64 * kib,
   streamsPerConnectionMax: 128,
   headerListBytesMax: 16 * kib,
+  headerFramesMax: 9,
   sessionMemoryMb: 32,
+  socketBytesMax: 256 * kib,
+  largeRequestsBytesMax: 8 * kib * kib,
+  idleFramesMax: 1_000,
+  idleFramesPerSecond: 100,
+  closeMsMax: 5_000,
   keepaliveTimeMs: 20_000,
   keepaliveTimeoutMs: 10_000,
   connectionIdleMs: 900_000,

@@ -26,14 +26,15 @@ export function judgePreface(bytes: Buffer): PrefaceVerdict {
   return bytes.length < longestMethodBytes && /^[A-Z]+$/.test(bytes.toString('latin1')) ? 'more' : 'garbage';
 }
 
-const http1Text = 'This port speaks gRPC over HTTP/2. For metrics and health, use the HTTP port of the member.\n';
+export const otherProtocolText =
+  'This port speaks gRPC over HTTP/2. For metrics and health, use the HTTP port of the member.\n';
 
 /** The answer to a browser or curl on the wrong port. */
 export const http1Answer: string = [
   'HTTP/1.1 400 Bad Request',
   'Content-Type: text/plain; charset=utf-8',
-  `Content-Length: ${Buffer.byteLength(http1Text)}`,
+  `Content-Length: ${Buffer.byteLength(otherProtocolText)}`,
   'Connection: close',
   '',
-  http1Text,
+  otherProtocolText,
 ].join('\r\n');

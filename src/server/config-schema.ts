@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
+import { wireNames } from '../grpc/client-wire.ts';
 import { grpcLimits } from '../grpc/limits.ts';
 import { authSchema } from './auth-config.ts';
 import { apiBounds } from '../api/bounds.ts';
@@ -71,6 +72,7 @@ export const configSchema = z.strictObject({
       max: webNamesMax,
       tooMany: `has more than ${webNamesMax} names; clients can use the address of a member`,
     }).default([]),
+    wire: choice(wireNames).default('rollcall'),
   }),
   clusterName: clusterName().default('dc1'),
   join: listOf(reachableAddress(), {

@@ -35,6 +35,7 @@ export interface MemberConfig {
     readonly web: HostPort | '';
     /** Further host names by which it is called there. */
     readonly webNames: readonly string[];
+    readonly wire: CheckedConfig['listen']['wire'];
   };
   /** This member's own, from `initialMembers`. */
   readonly peerAddress: string;

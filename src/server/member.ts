@@ -9,6 +9,7 @@ import type { Access, AccessChange, AccessRefusal } from '../auth/access.ts';
 import type { ClientTlsOptions } from '../auth/connections.ts';
 import type { JwtVerifier } from '../auth/credentials.ts';
 import { isLoopback } from '../base/loopback.ts';
+import type { WireName } from '../grpc/client-wire.ts';
 import { GrpcServer } from '../grpc/grpc-server.ts';
 import { ownServices } from '../grpc/own-services.ts';
 import type { LocalCalls } from '../grpc/local-calls.ts';
@@ -64,6 +65,7 @@ export interface MemberOptions
   /** As NodeDisk.open. Default false. */
   readonly isTemporary?: boolean;
   readonly listenClient: ListenAddress;
+  readonly wire?: WireName;
   readonly listenPeer: ListenAddress;
   /** host:port under which clients and peers reach this member; '' = the address listened on. */
   readonly clientAddress: string;
@@ -166,6 +168,7 @@ export class Member {
       clock,
       observer: options.grpcObserver,
       tls: options.tls,
+      wire: options.wire,
       limits: {
         ...grpcLimits,
         connectionsMax: limits.connectionsMax,

@@ -235,6 +235,7 @@ class MemberRun {
       dataDirectory: config.dataDirectory,
       initialMembers: config.initialMembers.map(({ id, peerAddress }) => ({ id, peerAddress })),
       listenClient: config.listen.client,
+      wire: config.listen.wire,
       listenPeer: config.listen.peer,
       clientAddress: config.clientAddress,
       peerAddress: config.peerAddress,

@@ -4,7 +4,7 @@ import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { apiBounds } from '../../src/api/bounds.ts';
 import { rollcall } from '../../src/gen/rollcall.js';
-import { serverOptions } from '../../src/grpc/http2-settings.ts';
+import { serverOptions } from '../../src/grpc/grpc-js-wire.ts';
 import { grpcLimits } from '../../src/grpc/limits.ts';
 import { detailsOf, failureOf, Harness, registerBytes, until } from '../kit/doubles/grpc-harness.ts';
 import { clientHello, frame, framesIn, headerBlock } from './raw-http2.ts';

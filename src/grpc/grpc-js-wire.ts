@@ -1,7 +1,30 @@
-import type { Server, ServerOptions } from '@grpc/grpc-js';
+import { Server, ServerCredentials, type ServerOptions } from '@grpc/grpc-js';
 import type { ServerOptions as Http2ServerOptions } from 'node:http2';
+import { connectionIdOf } from '../auth/connections.ts';
 import { assert } from '../base/assert.ts';
+import { guardSessions, guardStreams } from '../transport/stream-guard.ts';
+import { connectionHeader } from './callers.ts';
+import type { Wire, WireOptions } from './client-wire.ts';
 import type { GrpcLimits } from './limits.ts';
+
+/** The server of grpc-js, which `listen.wire: grpc-js` chooses. */
+export function grpcJsWire({ limits, refusal }: WireOptions): Wire {
+  const server = new Server(serverOptions(limits));
+  boundHeaderList(server, limits);
+  guardStreams(server, (path, stream, headers) => {
+    const connectionId = connectionIdOf(stream.session?.socket);
+    headers[connectionHeader] = connectionId;
+    return refusal(path, connectionId, headers.authorization !== undefined);
+  });
+  guardSessions(server);
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  return {
+    addService: (definition, implementation) => server.addService(definition, implementation),
+    accept: (socket) => injector.injectConnection(socket),
+    drain: (graceMs) => injector.drain(graceMs),
+    close: () => server.forceShutdown(),
+  };
+}
 
 /** The limits as options of grpc-js. */
 export function serverOptions(limits: GrpcLimits): ServerOptions {
@@ -23,7 +46,7 @@ export function serverOptions(limits: GrpcLimits): ServerOptions {
  * Limits the header list of requests, for which grpc-js has no option. This changes a private field with the options of
  * its HTTP/2 servers, and fails if a new version has renamed that field.
  */
-export function boundHeaderList(server: Server, limits: GrpcLimits): void {
+function boundHeaderList(server: Server, limits: GrpcLimits): void {
   const { commonServerOptions } = server as unknown as { readonly commonServerOptions?: Http2ServerOptions };
   assert(
     commonServerOptions?.settings?.maxConcurrentStreams === limits.streamsPerConnectionMax,

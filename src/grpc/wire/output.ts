@@ -1,0 +1,175 @@
+import type { Clock } from '../../base/clock.ts';
+import { frameFlags, frameHeadBytes, frameTypes, payloadBytesMax } from './frames.ts';
+import { noTable } from './hpack.ts';
+
+/** What a connection needs of its socket. */
+export interface WireSocket {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+  readonly writableLength: number;
+  write(bytes: Uint8Array): unknown;
+  end(): unknown;
+  destroy(): unknown;
+  pause(): unknown;
+  resume(): unknown;
+  on(event: 'data', listener: (chunk: Buffer) => void): unknown;
+  on(event: 'drain' | 'end' | 'error' | 'close', listener: () => void): unknown;
+}
+
+/** Writes for all connections at the end of a turn of the event loop. */
+export class Turn {
+  readonly #clock: Clock;
+  #due: Output[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(output: Output): void {
+    if (this.#due.push(output) === 1) this.#clock.nextTurn(this.#end);
+  }
+
+  readonly #end = (): void => {
+    const due = this.#due;
+    this.#due = [];
+    for (const output of due) output.flush();
+  };
+}
+
+export interface OutputOptions {
+  readonly socket: WireSocket;
+  readonly turn: Turn;
+  /** Above the high-water mark of the socket, so that it reports when it is empty again. */
+  readonly bytesMax: number;
+  /** Called when it has written, and is not full. */
+  readonly onRoom: () => void;
+}
+
+const empty = Buffer.alloc(0);
+const bufferBytesMin = 256;
+
+/** Gathers the frames of one connection, for one write in each turn. */
+export class Output {
+  readonly #options: OutputOptions;
+  #buffer = empty;
+  #length = 0;
+  /** Of the last write: the next one is likely as large. */
+  #lastLength = 0;
+  /** As the socket has said last. It only falls by itself. */
+  #socketBytes = 0;
+  #onWritten: (() => void)[] = [];
+  #isDue = false;
+  #isClosed = false;
+  /** The client has changed the size of its table of headers, and wants to hear that this side knows. */
+  owesTableSize = false;
+
+  constructor(options: OutputOptions) {
+    this.#options = options;
+    options.socket.on('drain', () => this.flush());
+  }
+
+  /** The client does not take what it is sent. Only frames without data may be added. */
+  get isFull(): boolean {
+    return this.#length + this.#socketBytes >= this.#options.bytesMax;
+  }
+
+  /** Adds a frame. The caller puts the payload. */
+  begin(type: number, flags: number, streamId: number, length: number): void {
+    const at = this.#length;
+    const end = at + frameHeadBytes + length;
+    if (end > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(
+        Math.max(end, 2 * at, Math.min(this.#lastLength, payloadBytesMax), bufferBytesMin),
+      );
+      if (at > 0) this.#buffer.copy(larger, 0, 0, at);
+      this.#buffer = larger;
+    }
+    this.#buffer.writeUInt32BE(length * 256 + type, at);
+    this.#buffer[at + 4] = flags;
+    this.#buffer.writeUInt32BE(streamId, at + 5);
+    this.#length = at + frameHeadBytes;
+    this.#schedule();
+  }
+
+  put(bytes: Uint8Array): void {
+    this.#buffer.set(bytes, this.#length);
+    this.#length += bytes.length;
+  }
+
+  putByte(byte: number): void {
+    this.#buffer[this.#length++] = byte;
+  }
+
+  putWord(word: number): void {
+    this.#length = this.#buffer.writeUInt32BE(word, this.#length);
+  }
+
+  frame(type: number, flags: number, streamId: number, payload: Uint8Array = empty): void {
+    this.begin(type, flags, streamId, payload.length);
+    this.put(payload);
+  }
+
+  /** RST_STREAM or WINDOW_UPDATE. */
+  word(type: number, streamId: number, word: number): void {
+    this.begin(type, 0, streamId, 4);
+    this.putWord(word);
+  }
+
+  headers(streamId: number, given: Buffer, endsStream: boolean): void {
+    const block = this.owesTableSize ? Buffer.concat([noTable, given]) : given;
+    this.owesTableSize = false;
+    const flags = endsStream ? frameFlags.endStream : 0;
+    if (block.length <= payloadBytesMax)
+      return this.frame(frameTypes.headers, flags | frameFlags.endHeaders, streamId, block);
+    this.frame(frameTypes.headers, flags, streamId, block.subarray(0, payloadBytesMax));
+    for (let at = payloadBytesMax; at < block.length; at += payloadBytesMax) {
+      const end = at + payloadBytesMax;
+      this.frame(
+        frameTypes.continuation,
+        end >= block.length ? frameFlags.endHeaders : 0,
+        streamId,
+        block.subarray(at, end),
+      );
+    }
+  }
+
+  /** Calls the listener when the socket has taken all frames so far, and has room for more. */
+  afterWrite(listener: () => void): void {
+    this.#onWritten.push(listener);
+    this.#schedule();
+  }
+
+  flush(): void {
+    const { onRoom, socket } = this.#options;
+    this.#isDue = false;
+    if (this.#length > 0) {
+      const bytes = this.#buffer.subarray(0, this.#length);
+      // An idle connection keeps no buffer.
+      [this.#buffer, this.#lastLength, this.#length] = [empty, this.#length, 0];
+      if (!this.#isClosed) socket.write(bytes);
+    }
+    if (this.#isClosed) return;
+    const { writableLength } = socket;
+    // With less, the socket might never report that it is empty.
+    this.#socketBytes = writableLength >= this.#options.bytesMax ? writableLength : 0;
+    if (this.isFull) return;
+    onRoom();
+    if (this.#onWritten.length === 0) return;
+    const listeners = this.#onWritten;
+    this.#onWritten = [];
+    for (const listener of listeners) listener();
+  }
+
+  /** Writes what it has, and nothing after that. */
+  close(): void {
+    if (!this.#isClosed && this.#length > 0) this.#options.socket.write(this.#buffer.subarray(0, this.#length));
+    this.#isClosed = true;
+    this.#onWritten = [];
+  }
+
+  #schedule(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#options.turn.add(this);
+  }
+}

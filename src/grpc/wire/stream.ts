@@ -1,0 +1,244 @@
+import { errorCodes, frameFlags, frameTypes, payloadBytesMax, windowBytesFirst } from './frames.ts';
+import type { Output } from './output.ts';
+
+/** The call that a stream carries. */
+export interface StreamListener {
+  /** More bytes have arrived, or the last ones. */
+  readable(): void;
+  /** The stream is over, for whatever reason. Called once. */
+  closed(): void;
+  expired(): void;
+}
+
+/** What the streams of one connection share. */
+export interface StreamHost {
+  readonly output: Output;
+  /** Bytes of data that the client lets the whole connection send. */
+  sendWindow: number;
+  /** Bytes that wait in all streams. */
+  unsentBytes: number;
+  /** Streams with unsent bytes. */
+  readonly blocked: Set<Stream>;
+  /** A frame with data or headers was added. */
+  answered(): void;
+  /** Asks for room for a request beyond the window. False: the stream's listener is called when there may be some. */
+  reserve(stream: Stream, bytes: number): boolean;
+  release(bytes: number): void;
+  expireAt(monotonicMs: number): void;
+  /** Calls `readable` of the stream's listener soon. */
+  wake(stream: Stream): void;
+  forget(stream: Stream): void;
+}
+
+interface Unsent {
+  bytes: Uint8Array;
+  readonly onSent: (() => void) | undefined;
+}
+
+/** A message of gRPC begins with a flag for compression and its length. */
+export const messageHeadBytes = 5;
+const empty = Buffer.alloc(0);
+
+/** One stream of HTTP/2 with the messages of gRPC in it, and its two windows. */
+export class Stream {
+  readonly id: number;
+  readonly #host: StreamHost;
+  listener: StreamListener | undefined;
+  sendWindow: number;
+  /** The client has sent everything. */
+  hasEnded = false;
+  isClosed = false;
+  /** Bytes of the body that the client has announced and not sent yet; undefined: it has announced none. */
+  bytesOwed: number | undefined;
+  #receiveWindow = windowBytesFirst;
+  /** Unread bytes are those from `#start` to `#end`. Bytes before them are never written again. */
+  #input = empty;
+  #start = 0;
+  #end = 0;
+  /** For the first unread message. */
+  #reserved = 0;
+  #unsent: Unsent[] | undefined;
+  /** Follows the unsent bytes. Empty: the stream ends without trailers. */
+  #trailers: Buffer | undefined;
+  #deadlineMs = Infinity;
+
+  constructor(id: number, host: StreamHost, sendWindow: number) {
+    this.id = id;
+    this.#host = host;
+    this.sendWindow = sendWindow;
+  }
+
+  /** By the monotonic clock. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  set deadlineMs(ms: number) {
+    this.#deadlineMs = ms;
+    this.#host.expireAt(ms);
+  }
+
+  get isBlocked(): boolean {
+    return this.#unsent !== undefined;
+  }
+
+  /** Of the first unread message; undefined: its head has not arrived. */
+  get nextLength(): number | undefined {
+    return this.#end - this.#start < messageHeadBytes ? undefined : this.#input.readUInt32BE(this.#start + 1);
+  }
+
+  /** @param frameBytes With the padding. @returns False: the client has ignored the window. */
+  receive(bytes: Buffer, frameBytes: number): boolean {
+    if ((this.#receiveWindow -= frameBytes) < 0) return false;
+    const unread = this.#end - this.#start;
+    if (this.#end + bytes.length > this.#input.length) {
+      // A copy, since a few bytes would keep all of a read alive. It grows with what arrives, not with what is announced.
+      const larger = Buffer.allocUnsafe(unread + Math.max(unread, bytes.length));
+      if (unread > 0) this.#input.copy(larger, 0, this.#start, this.#end);
+      [this.#input, this.#start, this.#end] = [larger, 0, unread];
+    }
+    this.#input.set(bytes, this.#end);
+    this.#end += bytes.length;
+    return true;
+  }
+
+  /** The next message. If it is not complete, the client may send the rest. Check `nextLength` first. */
+  take(): Buffer | undefined {
+    const size = messageHeadBytes + (this.nextLength ?? 0);
+    const end = this.#start + size;
+    if (end > this.#end) {
+      this.#invite(size);
+      return undefined;
+    }
+    const message = this.#input.subarray(this.#start + messageHeadBytes, end);
+    this.#start = end;
+    if (end === this.#end) this.#dropInput();
+    this.#release();
+    return message;
+  }
+
+  /** Drops what has arrived, and lets the client go on. */
+  skip(): void {
+    this.#dropInput();
+    this.#invite(0);
+  }
+
+  /** Calls `readable` soon. */
+  wake(): void {
+    this.#host.wake(this);
+  }
+
+  sendHeaders(block: Buffer): void {
+    this.#host.output.headers(this.id, block, false);
+  }
+
+  /** @param onSent Called in a later turn, when the message is on its way. Not called if the stream ends before. */
+  sendMessage(message: Uint8Array, onSent: (() => void) | undefined): void {
+    const host = this.#host;
+    const { output } = host;
+    const size = messageHeadBytes + message.length;
+    if (this.#unsent !== undefined || size > this.#room()) {
+      const head = Buffer.alloc(messageHeadBytes);
+      head.writeUInt32BE(message.length, 1);
+      // A copy: the caller may use its bytes again.
+      return this.sendBytes(Buffer.concat([head, message]), onSent);
+    }
+    this.#beginData(size);
+    output.putByte(0);
+    output.putWord(message.length);
+    output.put(message);
+    if (onSent !== undefined) output.afterWrite(onSent);
+  }
+
+  sendBytes(bytes: Uint8Array, onSent: (() => void) | undefined): void {
+    (this.#unsent ??= []).push({ bytes, onSent });
+    this.#host.unsentBytes += bytes.length;
+    this.#host.blocked.add(this);
+    while (this.sendFrame());
+  }
+
+  /** Sends a part of the unsent bytes. False: there are none, or there is no room. */
+  sendFrame(): boolean {
+    const host = this.#host;
+    const first = this.#unsent?.[0];
+    const size = Math.min(first?.bytes.length ?? 0, this.#room());
+    if (first === undefined || size <= 0) return false;
+    this.#beginData(size);
+    host.output.put(first.bytes.subarray(0, size));
+    host.unsentBytes -= size;
+    first.bytes = first.bytes.subarray(size);
+    if (first.bytes.length > 0) return true;
+    this.#unsent?.shift();
+    if (first.onSent !== undefined) host.output.afterWrite(first.onSent);
+    if (this.#unsent?.length !== 0) return true;
+    this.#unsent = undefined;
+    host.blocked.delete(this);
+    if (this.#trailers !== undefined) this.finish(this.#trailers);
+    return true;
+  }
+
+  /** Ends the stream after its unsent bytes. */
+  finish(trailers: Buffer = empty): void {
+    if (this.isClosed) return;
+    this.#trailers = trailers;
+    if (this.#unsent !== undefined) return;
+    const { output } = this.#host;
+    if (trailers.length === 0) output.frame(frameTypes.data, frameFlags.endStream, this.id);
+    else output.headers(this.id, trailers, true);
+    this.#host.answered();
+    // Otherwise the stream would count against the client's limit until the client ends its half.
+    if (this.hasEnded) this.close();
+    else this.reset(errorCodes.none);
+  }
+
+  reset(code: number): void {
+    if (!this.isClosed) this.#host.output.word(frameTypes.reset, this.id, code);
+    this.close();
+  }
+
+  /** Sends nothing. */
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    for (const { bytes } of this.#unsent ?? []) this.#host.unsentBytes -= bytes.length;
+    this.#unsent = undefined;
+    this.#dropInput();
+    this.#host.forget(this);
+    this.#release();
+    this.listener?.closed();
+  }
+
+  #room(): number {
+    const host = this.#host;
+    return host.output.isFull ? 0 : Math.min(this.sendWindow, host.sendWindow, payloadBytesMax);
+  }
+
+  #beginData(size: number): void {
+    const host = this.#host;
+    this.sendWindow -= size;
+    host.sendWindow -= size;
+    host.output.begin(frameTypes.data, 0, this.id, size);
+    host.answered();
+  }
+
+  /** Lets the client send a message of this size, or as much as a window has. */
+  #invite(size: number): void {
+    if (this.hasEnded || this.isClosed) return;
+    if (size > windowBytesFirst && this.#reserved === 0 && this.#host.reserve(this, size)) this.#reserved = size;
+    const allowed = this.#end - this.#start + this.#receiveWindow;
+    const credit = Math.max(windowBytesFirst, this.#reserved) - allowed;
+    if (credit <= 0 || (credit < windowBytesFirst / 2 && allowed >= size)) return;
+    this.#receiveWindow += credit;
+    this.#host.output.word(frameTypes.windowUpdate, this.id, credit);
+  }
+
+  #release(): void {
+    if (this.#reserved > 0) this.#host.release(this.#reserved);
+    this.#reserved = 0;
+  }
+
+  #dropInput(): void {
+    this.#input = empty;
+    this.#start = this.#end = 0;
+  }
+}
