@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { rollcall } from '../../src/gen/rollcall.js';
+import { wireNames } from '../../src/grpc/client-wire.ts';
 import { detailsOf, drainedStream, failureOf, Harness, registerBytes, until } from '../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from './raw-http2.ts';
 
@@ -21,9 +22,9 @@ function opened(n: number): void {
 
 const watchBytes = v1.WatchRequest.encode({ create: { watchId: 1, service: 'a' } }).finish();
 
-describe('drain', () => {
+describe.each(wireNames)('drain, with the wire %s', (wire) => {
   it('finishes unary calls, ends streams with NOT_SERVING and a hint, and takes nobody any more', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const client = harness.client();
     const releases: (() => void)[] = [];
     harness.registry.before = () => new Promise((resolve) => releases.push(resolve));
@@ -58,7 +59,7 @@ describe('drain', () => {
   });
 
   it('leaves a call its time, however often the connection is looked after', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 });
+    harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     let release: () => void = () => undefined;
     harness.registry.before = () => new Promise((resolve) => (release = resolve));
     const call = harness.client().registry('Register', registerBytes('slow'));
@@ -71,7 +72,7 @@ describe('drain', () => {
   });
 
   it('asks sessions to go on elsewhere, serves them until they have, and waits for that only so long', async () => {
-    harness = await Harness.start({ sessionLeaveMsMax: 400 });
+    harness = await Harness.start({ sessionLeaveMsMax: 400 }, 0, wire);
     const client = harness.client();
     const open = v1.SessionRequest.encode({ open: { ttlMs: 3_000 } }).finish();
     const streams = [client.bidi('Session'), client.bidi('Session')] as const;
@@ -97,7 +98,7 @@ describe('drain', () => {
   });
 
   it('cuts after the grace what does not leave', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     harness.registry.before = () => new Promise(() => undefined);
     const stuck = failureOf(harness.client().registry('Register', registerBytes('stuck')));
     // A watcher that reads nothing: the status that ends its stream cannot reach it.
@@ -116,7 +117,7 @@ describe('drain', () => {
   });
 
   it('ends at once where nobody is connected', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const started = Date.now();
     await harness.server.drain(60_000);
     expect(Date.now() - started).toBeLessThan(2_000);

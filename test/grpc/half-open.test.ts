@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { headerList, hello, rawFrame } from '../../scripts/fuzz/raw-frames.ts';
 import { rollcall } from '../../src/gen/rollcall.js';
+import { wireNames } from '../../src/grpc/client-wire.ts';
 import { Harness, until } from '../kit/doubles/grpc-harness.ts';
 import { framed, framesIn } from './raw-http2.ts';
 
@@ -76,9 +77,9 @@ async function streamsOpen(): Promise<void> {
   );
 }
 
-describe('a client that answers no ping', () => {
+describe.each(wireNames)('a client that answers no ping, with the wire %s', (wire) => {
   it('loses its connection, and its streams and watches are let go, within both times', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: keepaliveMs });
+    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: keepaliveMs }, 0, wire);
     const peer = openStreams(false);
     await streamsOpen();
     const startMs = Date.now();
@@ -91,7 +92,7 @@ describe('a client that answers no ping', () => {
   });
 
   it('is told from one that is only quiet', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 2_000 });
+    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 2_000 }, 0, wire);
     const peer = openStreams(true);
     await streamsOpen();
     const pings = (): number => framesIn(peer.received).filter(({ type }) => type === types.ping).length;
@@ -101,9 +102,9 @@ describe('a client that answers no ping', () => {
   });
 });
 
-describe('drain', () => {
+describe.each(wireNames)('drain, with the wire %s', (wire) => {
   it('sends GOAWAY to whoever is connected, so that no new call comes', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const peer = openStreams(true);
     await streamsOpen();
     drained = true;

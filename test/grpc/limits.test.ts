@@ -4,6 +4,7 @@ import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { apiBounds } from '../../src/api/bounds.ts';
 import { rollcall } from '../../src/gen/rollcall.js';
+import { wireNames } from '../../src/grpc/client-wire.ts';
 import { serverOptions } from '../../src/grpc/grpc-js-wire.ts';
 import { grpcLimits } from '../../src/grpc/limits.ts';
 import { detailsOf, failureOf, Harness, registerBytes, until } from '../kit/doubles/grpc-harness.ts';
@@ -34,9 +35,9 @@ const stillServes = async (): Promise<void> => {
   expect(rollcall.v1.RegisterResponse.decode(bytes).leaseId).toBe(7_000);
 };
 
-describe('sizes', () => {
+describe.each(wireNames)('sizes, with the wire %s', (wire) => {
   it('refuses a request over 1 MiB by name, and one far over it before it is read', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const client = harness.client();
     const over = Buffer.concat([registerBytes('big'), Buffer.alloc(apiBounds.requestBytesMax)]);
     const byName = await failureOf(client.registry('Register', over));
@@ -49,7 +50,7 @@ describe('sizes', () => {
   });
 
   it('answers a whole page of 4 MiB with its header', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const view = new Uint8Array(apiBounds.pageBytesMax - 1_000);
     harness.registry.discover = async () => ({
       header: harness.registry.header(),
@@ -64,7 +65,7 @@ describe('sizes', () => {
 
   it('takes metadata up to the bound, and refuses more by ending that call alone', async () => {
     const headerListBytesMax = 16 * 1024;
-    harness = await Harness.start({ headerListBytesMax });
+    harness = await Harness.start({ headerListBytesMax }, 0, wire);
     const client = harness.client();
     const request = Buffer.from([0x12, 1, 0x61]);
     const path = '/rollcall.v1.Registry/Discover';
@@ -81,7 +82,7 @@ describe('sizes', () => {
   });
 
   it('takes no compressed request: a kilobyte of it may be a megabyte', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const { gzipSync } = await import('node:zlib');
     const bomb = gzipSync(Buffer.alloc(64 * 1024 * 1024));
     expect(bomb.length).toBeLessThan(apiBounds.requestBytesMax);
@@ -97,7 +98,7 @@ describe('sizes', () => {
   });
 });
 
-describe('streams', () => {
+describe.each(wireNames)('streams, with the wire %s', (wire) => {
   const streamsMax = 128;
   const endHeaders = 4;
   const fields = {
@@ -111,7 +112,7 @@ describe('streams', () => {
 
   /** Opens one stream more than allowed. */
   async function openTooMany(acknowledge: boolean): ReturnType<typeof rawSocket> {
-    harness = await Harness.start({ streamsPerConnectionMax: streamsMax });
+    harness = await Harness.start({ streamsPerConnectionMax: streamsMax }, 0, wire);
     const peer = await rawSocket();
     peer.socket.write(clientHello);
     await until(() => framesIn(peer.received).some(({ type }) => type === 4), "the server's settings");
@@ -143,7 +144,7 @@ describe('streams', () => {
   });
 
   it('serves the call beyond the bound of a client that waits its turn', async () => {
-    harness = await Harness.start({ streamsPerConnectionMax: 2 });
+    harness = await Harness.start({ streamsPerConnectionMax: 2 }, 0, wire);
     const client = harness.client();
     const streams = [client.bidi('Watch'), client.bidi('Watch')];
     for (const stream of streams) stream.on('error', () => undefined);
@@ -154,9 +155,9 @@ describe('streams', () => {
   });
 });
 
-describe('connections', () => {
+describe.each(wireNames)('connections, with the wire %s', (wire) => {
   it('drops those that stay silent, and those that stop within the preface', async () => {
-    harness = await Harness.start({ firstFrameTimeoutMs: 150, connectionsPerAddressMax: 2_100 });
+    harness = await Harness.start({ firstFrameTimeoutMs: 150, connectionsPerAddressMax: 2_100 }, 0, wire);
     const silent = await Promise.all(Array.from({ length: 300 }, () => rawSocket()));
     const partial = await rawSocket();
     partial.socket.write(clientHello.subarray(0, 28));
@@ -169,7 +170,7 @@ describe('connections', () => {
   });
 
   it('keeps a connection that has spoken in time', async () => {
-    harness = await Harness.start({ firstFrameTimeoutMs: 100 });
+    harness = await Harness.start({ firstFrameTimeoutMs: 100 }, 0, wire);
     const peer = await rawSocket();
     for (const byte of clientHello) {
       peer.socket.write(Buffer.from([byte]));
@@ -186,7 +187,7 @@ describe('connections', () => {
   });
 
   it('refuses more than the bound of one address, and takes another when one has gone', async () => {
-    harness = await Harness.start({ connectionsPerAddressMax: 3 });
+    harness = await Harness.start({ connectionsPerAddressMax: 3 }, 0, wire);
     const first = await Promise.all([rawSocket(), rawSocket(), rawSocket()]);
     await until(() => harness.server.connections === 3, 'three are connected');
     const refused = await rawSocket();
@@ -198,7 +199,7 @@ describe('connections', () => {
   });
 
   it('refuses more than the bound in all', async () => {
-    harness = await Harness.start({ connectionsMax: 2 });
+    harness = await Harness.start({ connectionsMax: 2 }, 0, wire);
     await Promise.all([rawSocket(), rawSocket()]);
     await until(() => harness.server.connections === 2, 'two are connected');
     const refused = await rawSocket();
@@ -208,7 +209,7 @@ describe('connections', () => {
   });
 
   it('tells a browser where it is, and closes on TLS and on garbage', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     const browser = await rawSocket();
     browser.socket.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n');
     await until(() => browser.closed, 'the browser is answered');
@@ -228,7 +229,7 @@ describe('connections', () => {
 
   it('survives random bytes behind the preface', async () => {
     // Bytes that begin a frame which never ends look like a slow client: that is for the ping to find out.
-    harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 });
+    harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 }, 0, wire);
     const peers = await Promise.all(Array.from({ length: 20 }, () => rawSocket()));
     for (const [seed, { socket }] of peers.entries()) {
       const noise = Buffer.from(Array.from({ length: 2_000 }, (_, i) => (i * 7_919 + seed * 104_729) % 251));
@@ -240,7 +241,7 @@ describe('connections', () => {
   });
 
   it('cuts a connection that does not answer a ping', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 });
+    harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     const peer = await rawSocket();
     peer.socket.write(clientHello);
     await until(() => peer.closed, 'the connection is cut');
@@ -248,7 +249,7 @@ describe('connections', () => {
   });
 
   it('has no age at which a connection ends', async () => {
-    harness = await Harness.start();
+    harness = await Harness.start({}, 0, wire);
     expect(Object.keys(serverOptions(grpcLimits)).filter((name) => name.includes('connection_age'))).toEqual([]);
   });
 });

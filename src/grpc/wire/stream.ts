@@ -1,5 +1,5 @@
 import { errorCodes, frameFlags, frameTypes, payloadBytesMax, windowBytesFirst } from './frames.ts';
-import type { Output } from './output.ts';
+import type { FrameWriter } from './frame-writer.ts';
 
 /** The call that a stream carries. */
 export interface StreamListener {
@@ -12,7 +12,7 @@ export interface StreamListener {
 
 /** What the streams of one connection share. */
 export interface StreamHost {
-  readonly output: Output;
+  readonly output: FrameWriter;
   /** Bytes of data that the client lets the whole connection send. */
   sendWindow: number;
   /** Bytes that wait in all streams. */
@@ -92,7 +92,7 @@ export class Stream {
     if ((this.#receiveWindow -= frameBytes) < 0) return false;
     const unread = this.#end - this.#start;
     if (this.#end + bytes.length > this.#input.length) {
-      // A copy, since a few bytes would keep all of a read alive. It grows with what arrives, not with what is announced.
+      // A copy: a few bytes would keep a whole read alive. It grows with what arrives, not with what is announced.
       const larger = Buffer.allocUnsafe(unread + Math.max(unread, bytes.length));
       if (unread > 0) this.#input.copy(larger, 0, this.#start, this.#end);
       [this.#input, this.#start, this.#end] = [larger, 0, unread];

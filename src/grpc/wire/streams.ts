@@ -2,11 +2,11 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { timerMsMax } from '../../base/clock.ts';
 import type { GrpcLimits } from '../limits.ts';
 import { ConnectionError, errorCodes, windowBytesFirst, windowBytesMax } from './frames.ts';
-import type { Output } from './output.ts';
+import type { FrameWriter } from './frame-writer.ts';
 import { Stream, type StreamHost } from './stream.ts';
 
 export interface StreamsOptions {
-  readonly output: Output;
+  readonly output: FrameWriter;
   readonly clock: Clock;
   readonly limits: GrpcLimits;
   readonly onAnswered: () => void;
@@ -16,7 +16,7 @@ export interface StreamsOptions {
 
 /** The open streams of one connection: which of them may send and receive, and whose deadline has passed. */
 export class Streams implements StreamHost {
-  readonly output: Output;
+  readonly output: FrameWriter;
   readonly answered: () => void;
   readonly blocked = new Set<Stream>();
   sendWindow = windowBytesFirst;

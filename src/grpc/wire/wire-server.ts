@@ -8,9 +8,9 @@ import type { GrpcLimits } from '../limits.ts';
 import { otherProtocolText } from '../preface.ts';
 import { answerTrailers } from './answer-headers.ts';
 import { type CallOrigin, WireCall, type WireMethod } from './call.ts';
-import { Connection } from './connection.ts';
+import { WireConnection } from './wire-connection.ts';
 import { encodeHeaders } from './hpack.ts';
-import { Turn, type WireSocket } from './output.ts';
+import { Turn, type WireSocket } from './frame-writer.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 
@@ -32,7 +32,7 @@ export class WireServer implements Wire {
   readonly #turn: Turn;
   /** By path. */
   readonly #methods = new Map<string, WireMethod>();
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Set<WireConnection>();
   #isDraining = false;
 
   constructor({ clock, limits, refusal }: WireOptions) {
@@ -54,7 +54,7 @@ export class WireServer implements Wire {
     const { remoteAddress, remotePort } = socket;
     const peer = remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
     const origin = { limits: this.#limits, peer, connectionId: connectionIdOf(socket) };
-    const connection: Connection = new Connection({
+    const connection: WireConnection = new WireConnection({
       socket,
       clock: this.#clock,
       turn: this.#turn,

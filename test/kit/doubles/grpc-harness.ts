@@ -3,6 +3,7 @@ import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import type { ClusterApi, ClusterStatus } from '../../../src/api/types.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
+import type { WireName } from '../../../src/grpc/client-wire.ts';
 import { GrpcServer } from '../../../src/grpc/grpc-server.ts';
 import type { GrpcLimits } from '../../../src/grpc/limits.ts';
 import { grpcLimits } from '../../../src/grpc/limits.ts';
@@ -120,8 +121,9 @@ export class Harness {
   readonly #clients: Client[] = [];
   port = 0;
 
-  private constructor(limits: Partial<GrpcLimits>) {
+  private constructor(limits: Partial<GrpcLimits>, wire: WireName | undefined) {
     this.server = new GrpcServer({
+      wire,
       services: (context) =>
         ownServices(context, {
           registry: this.registry,
@@ -135,8 +137,8 @@ export class Harness {
     });
   }
 
-  static async start(limits: Partial<GrpcLimits> = {}, port = 0): Promise<Harness> {
-    const harness = new Harness(limits);
+  static async start(limits: Partial<GrpcLimits> = {}, port = 0, wire?: WireName): Promise<Harness> {
+    const harness = new Harness(limits, wire);
     harness.port = await harness.server.listen('127.0.0.1', port);
     return harness;
   }

@@ -19,13 +19,13 @@ export interface WireSocket {
 /** Writes for all connections at the end of a turn of the event loop. */
 export class Turn {
   readonly #clock: Clock;
-  #due: Output[] = [];
+  #due: FrameWriter[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  add(output: Output): void {
+  add(output: FrameWriter): void {
     if (this.#due.push(output) === 1) this.#clock.nextTurn(this.#end);
   }
 
@@ -36,7 +36,7 @@ export class Turn {
   };
 }
 
-export interface OutputOptions {
+export interface FrameWriterOptions {
   readonly socket: WireSocket;
   readonly turn: Turn;
   /** Above the high-water mark of the socket, so that it reports when it is empty again. */
@@ -49,8 +49,8 @@ const empty = Buffer.alloc(0);
 const bufferBytesMin = 256;
 
 /** Gathers the frames of one connection, for one write in each turn. */
-export class Output {
-  readonly #options: OutputOptions;
+export class FrameWriter {
+  readonly #options: FrameWriterOptions;
   #buffer = empty;
   #length = 0;
   /** Of the last write: the next one is likely as large. */
@@ -63,7 +63,7 @@ export class Output {
   /** The client has changed the size of its table of headers, and wants to hear that this side knows. */
   owesTableSize = false;
 
-  constructor(options: OutputOptions) {
+  constructor(options: FrameWriterOptions) {
     this.#options = options;
     options.socket.on('drain', () => this.flush());
   }

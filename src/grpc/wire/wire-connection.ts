@@ -14,12 +14,12 @@ import {
   windowBytesMax,
 } from './frames.ts';
 import { HeaderDecoder } from './hpack.ts';
-import { Output, type Turn, type WireSocket } from './output.ts';
+import { FrameWriter, type Turn, type WireSocket } from './frame-writer.ts';
 import { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 import { Streams } from './streams.ts';
 
-export interface ConnectionOptions {
+export interface WireConnectionOptions {
   /** Its first bytes are the preface of HTTP/2, which the caller has checked. */
   readonly socket: WireSocket;
   readonly clock: Clock;
@@ -46,9 +46,9 @@ const pingBytes = 8;
 const priorityBytes = 5;
 
 /** The server's side of one connection of HTTP/2. */
-export class Connection {
-  readonly #options: ConnectionOptions;
-  readonly #output: Output;
+export class WireConnection {
+  readonly #options: WireConnectionOptions;
+  readonly #output: FrameWriter;
   readonly #streams: Streams;
   readonly #guard: FloodGuard;
   readonly #reader = new FrameReader((type, flags, id, payload) => this.#frame(type, flags, id, payload));
@@ -70,11 +70,11 @@ export class Connection {
   /** When a ping last found a stream open, or a new one. */
   #busy: { readonly atMs: number; readonly streamId: number };
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: WireConnectionOptions) {
     const { clock, limits, socket, turn } = (this.#options = options);
     this.#guard = new FloodGuard(clock, limits);
     this.#busy = { atMs: clock.monotonicMs(), streamId: 0 };
-    const output = new Output({ socket, turn, bytesMax: limits.socketBytesMax, onRoom: () => this.#goOn() });
+    const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onRoom: () => this.#goOn() });
     this.#output = output;
     const onEmpty = (): void => void (this.#servesTo === undefined || this.#end());
     this.#streams = new Streams({ output, clock, limits, onAnswered: () => this.#guard.earn(), onEmpty });
