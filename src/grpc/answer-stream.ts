@@ -33,7 +33,7 @@ export class AnswerStream {
     this.#options = options;
     this.#record = new StreamRecord(context, options.name);
     this.caller = callerOfStream(context, call);
-    // grpc-js emits this at the end of every call.
+    // This comes at the end of every call.
     call.on('cancelled', () => this.#close());
   }
 
@@ -53,7 +53,7 @@ export class AnswerStream {
         await this.#sent(asBuffer(answer));
       }
       if (signal.aborted) return;
-      // grpc-js also reports the end of a call that has succeeded as cancelled.
+      // The wire also reports the end of a call that has succeeded as cancelled.
       this.#record.end('OK');
       this.#call.end();
     } catch (thrown) {

@@ -27,7 +27,7 @@ export interface CallContext {
   readonly onUnary?: (method: UnaryMethod<unknown, unknown>) => void;
 }
 
-/** The part of a grpc-js call that says who calls and whether it is over. */
+/** The part of a call that says who calls and whether it is over. */
 interface AnyCall extends CredentialedCall {
   readonly cancelled: boolean;
   getDeadline(): Date | number;
@@ -44,7 +44,7 @@ export function callerOfStream(context: CallContext, call: AnyCall): Caller {
 }
 
 /**
- * The same, with the deadline of a unary call by the monotonic clock. grpc-js keeps it by the wall clock, and does not
+ * The same, with the deadline of a unary call by the monotonic clock. The call has it by the wall clock, and does not
  * notice if that clock has jumped since the call arrived.
  */
 export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller {

@@ -3,7 +3,7 @@ import { bearerToken, type Credentials, type Verdict } from '../auth/credentials
 import type { Identity } from '../auth/identity.ts';
 import type { StreamRefusal } from '../transport/stream-guard.ts';
 
-/** The part of a grpc-js call that says who calls. */
+/** The part of a call that says who calls. */
 export interface CredentialedCall {
   readonly metadata?: Pick<Metadata, 'get'>;
   /** A call of grpc-js has it in `connectionHeader`. */

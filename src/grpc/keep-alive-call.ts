@@ -54,7 +54,7 @@ export class KeepAliveCall {
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     // Also if the client cancels: without unanswered requests, that is a normal end.
     call.on('end', () => this.#endInput(undefined));
-    // grpc-js emits this at the end of every call, even a successful one.
+    // This comes at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 

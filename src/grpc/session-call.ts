@@ -59,7 +59,7 @@ export class SessionStreamCall implements SessionSink {
     this.#onClosed = onClosed;
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     call.on('end', () => this.#endInput());
-    // grpc-js emits this at the end of every call, even a successful one.
+    // This comes at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 

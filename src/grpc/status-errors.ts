@@ -3,7 +3,7 @@ import type { RollcallError } from '../base/errors.ts';
 import { encodeRpcStatus, shortened } from '../base/rpc-status.ts';
 import { grpcLimits } from './limits.ts';
 
-/** How grpc-js expects the error that ends a call. */
+/** How the wire expects the error that ends a call. */
 export interface CallStatus {
   readonly code: number;
   readonly details: string;

@@ -24,7 +24,7 @@ export interface UnaryMethod<Request, Answer> {
 export type UnaryHandler = (call: ServerUnaryCall<Buffer, Buffer>, callback: sendUnaryData<Buffer>) => void;
 
 /**
- * The handler of a unary method for grpc-js. Does no work for a call that is already over: ignores a cancelled one, and
+ * The handler of a unary method. Does no work for a call that is already over: ignores a cancelled one, and
  * refuses one past its deadline with DEADLINE.
  */
 export function unaryHandler<Request, Answer>(

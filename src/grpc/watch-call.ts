@@ -10,7 +10,7 @@ import { asBuffer } from './method-table.ts';
 import { callStatusOf } from './status-errors.ts';
 
 /**
- * One Watch stream. Counts unsent bytes: above `watchQueueBytesMax`, or if grpc-js itself is full, `send` returns
+ * One Watch stream. Counts unsent bytes: above `watchQueueBytesMax`, or if the wire itself is full, `send` returns
  * false, and the session keeps only the keys of further changes until everything was sent. If the client closes its
  * side, its watches continue, and the stream ends with the last of them.
  */
@@ -44,7 +44,7 @@ export class WatchCall implements WatchSink {
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     // Also if the client cancels: without a watch, that is a normal end.
     call.on('end', () => this.#endInput());
-    // grpc-js emits this at the end of every call, even a successful one.
+    // This comes at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 

@@ -112,6 +112,11 @@ const limits: readonly (readonly [string, string])[] = [
   ['connections', count(set('limits.connectionsMax'))],
   ['connections from one IP address', count(set('limits.connectionsPerAddressMax'))],
   ['calls and streams of a connection', count(set('limits.streamsPerConnectionMax'))],
+  ['metadata of a call', bytes(grpcLimits.headerListBytesMax)],
+  [
+    'pings, resets and other frames of a connection that bring no call forward',
+    `${count(grpcLimits.idleFramesMax)} at once, ${count(grpcLimits.idleFramesPerSecond)} a second`,
+  ],
   ['watches of a connection', count(set('limits.watchesPerConnectionMax'))],
   ['bytes waiting for a slow watcher', bytes(set('limits.watchBacklogBytesMax'))],
   ['bytes waiting for all slow watchers', bytes(watchBounds.backlogsBytesMax)],
