@@ -19,7 +19,9 @@ async function lateModule(path: string): Promise<string> {
   const getters = values.map(([name, value]) => `${name}: { get: () => ${value} },`);
   // esbuild adds the default itself.
   const exported = getters.filter((line) => !line.startsWith('default:')).join('\n');
-  return `const loaded = () => require('${path}');\nObject.defineProperties(exports, {\n${exported}\n});`;
+  // `require` takes microseconds also for a module that is loaded.
+  const loaded = `let module_;\nconst loaded = () => (module_ ??= require('${path}'));`;
+  return `${loaded}\nObject.defineProperties(exports, {\n${exported}\n});`;
 }
 
 export const lateModules: Plugin = {

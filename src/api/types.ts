@@ -24,9 +24,9 @@ export interface Caller extends Identity {
    * The deadline of the call, by the member's monotonic clock, if it has one. The leader gets it too, and proposes
    * nothing after it.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: number | undefined;
   /** The caller's address for other machines, if the member can see it. */
-  readonly address?: string;
+  readonly address?: string | undefined;
 }
 
 /**

@@ -49,12 +49,11 @@ export function callerOfStream(context: CallContext, call: AnyCall): Caller {
  */
 export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller {
   const deadlineMs = context.clock.monotonicMs() + msLeft(context, call);
-  const address = reachableAddress(call.getPeer(), context.isLoopbackOnly?.() ?? false);
-  return {
-    ...callerOf(context, call),
-    ...(deadlineMs === Infinity ? {} : { deadlineMs }),
-    ...(address === undefined ? {} : { address }),
-  };
+  const origin = call.getPeer();
+  const address = reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
+  const known = { actor: anonymous, origin, deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs, address };
+  // Each call passes here. To spread objects, or to add fields later, takes several times as long.
+  return Object.assign(known, context.callers?.of(call));
 }
 
 /** Opens a stream once its caller is known: to check the token of another issuer takes time. */
@@ -80,12 +79,10 @@ export function openForCaller(context: CallContext, call: AnyCall & EventEmitter
  * @param peer address:port, an IPv6 address in brackets or not.
  */
 export function reachableAddress(peer: string, isLoopbackOnly: boolean): string | undefined {
-  const host = peer
-    .replace(/:\d+$/, '')
-    .replace(/^\[(.*)\]$/, '$1')
-    .replace(/^::ffff:(?=\d+\.)/i, '');
+  const named = peer.slice(0, Math.max(0, peer.lastIndexOf(':')));
+  const host = named.includes(':') ? named.replace(/^\[(.*)\]$/, '$1').replace(/^::ffff:(?=\d+\.)/i, '') : named;
   if (isIP(host) === 0 || host.includes('%')) return undefined;
-  return isLoopback(host) && !isLoopbackOnly ? undefined : host;
+  return !isLoopbackOnly && isLoopback(host) ? undefined : host;
 }
 
 /** Time until the deadline of a call: 0 or less if it has passed, Infinity if there is none. */

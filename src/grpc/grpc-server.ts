@@ -64,8 +64,7 @@ export class GrpcServer {
   readonly #rules: Access | undefined;
   /** The rules by which all open streams were allowed. */
   #reviewedRevision = 0;
-  /** On which it listens. */
-  #host = '';
+  #isLoopbackOnly = false;
   #state: 'new' | 'listening' | 'draining' = 'new';
 
   constructor(options: GrpcServerOptions) {
@@ -79,7 +78,7 @@ export class GrpcServer {
       limits,
       observer: options.observer,
       onFatal: options.onFatal,
-      isLoopbackOnly: () => isLoopback(this.#host),
+      isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
       onUnary: (method) => unary.set(method.name, method),
     };
@@ -119,7 +118,7 @@ export class GrpcServer {
   listen(host: string, port: number): Promise<number> {
     assert(this.#state === 'new', () => `listen while ${this.#state}`);
     this.#state = 'listening';
-    this.#host = host;
+    this.#isLoopbackOnly = isLoopback(host);
     return this.#listener.listen(host, port);
   }
 

@@ -28,6 +28,8 @@ export interface GrpcLimits {
   /** Frames that bring no call forward: so many at once, and so many a second. Defaults 1,000 and 100. */
   readonly idleFramesMax: number;
   readonly idleFramesPerSecond: number;
+  /** The reset of a younger stream is such a frame. Default 100 ms. */
+  readonly earlyResetMs: number;
   /** From the last byte for a client until its socket is destroyed. Default 5 s. */
   readonly closeMsMax: number;
   /** Time between two pings, and the time limit for its answer. Defaults 20 s, 10 s. */
@@ -77,6 +79,7 @@ export const grpcLimits: GrpcLimits = {
   largeRequestsBytesMax: 8 * kib * kib,
   idleFramesMax: 1_000,
   idleFramesPerSecond: 100,
+  earlyResetMs: 100,
   closeMsMax: 5_000,
   keepaliveTimeMs: 20_000,
   keepaliveTimeoutMs: 10_000,

@@ -30,7 +30,12 @@ function same(bytes: Buffer): Buffer {
   return bytes;
 }
 
-/** The same memory as a Buffer, which grpc-js needs. */
+/** V8 keeps so small an array in its heap, and must move it out to share its memory. */
+const copiedBytesMax = 64;
+
+/** The same bytes as a Buffer, which grpc-js needs. */
 export function asBuffer(bytes: Uint8Array): Buffer {
+  if (Buffer.isBuffer(bytes)) return bytes;
+  if (bytes.length <= copiedBytesMax) return Buffer.from(bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

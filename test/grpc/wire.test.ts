@@ -98,6 +98,14 @@ describe('calls', () => {
     expect(peer.of(continuation, 1).at(-1)?.headers).toMatchObject(trailers);
   });
 
+  it('that the server has ended lose what was on its way, and the connection stays', async () => {
+    const peer = new WirePeer();
+    await peer.send(openOf(1, 'Unknown'));
+    const trailers = frameOf(headers, endHeaders | endStream, 1, encodeHeaders([['late', 'yes']]));
+    await peer.send(frameOf(data, 0, 1, hello), frameOf(data, 0, 1, hello), trailers, echo(3));
+    expect([peer.goAway, peer.of(reset, 1).length, peer.endOf(3)]).toEqual([undefined, 1, 'status 0']);
+  });
+
   it('of another protocol get a text when their request has ended', async () => {
     const peer = new WirePeer();
     const block = encodeHeaders(Object.entries({ ':method': 'GET', ':scheme': 'http', ':path': '/' }));
@@ -201,6 +209,19 @@ describe('floods', () => {
     expect(peer.goAway).toBeUndefined();
     await peer.send(make(2 * idleFramesMax + 1));
     expect([peer.goAway, peer.isEnded, peer.openCalls]).toEqual([errorCodes.enhanceYourCalm, true, 0]);
+  });
+
+  it.each([
+    [grpcLimits.earlyResetMs, undefined],
+    [grpcLimits.earlyResetMs - 1, errorCodes.enhanceYourCalm],
+  ])('of resets count only for calls that have not waited: after %i ms', async (ms, code) => {
+    const peer = new WirePeer();
+    for (let first = 0; first < 4_000 && !peer.isEnded; first += 200) {
+      await peer.send(...times(100, (id) => openOf(first + id, 'Hold')));
+      await peer.pass(ms);
+      await peer.send(...times(100, (id) => frameOf(reset, 0, first + id, wordOf(errorCodes.cancel))));
+    }
+    expect([peer.goAway, peer.openCalls]).toEqual([code, 0]);
   });
 
   it('are none if they come slowly, or with answers', async () => {

@@ -27,6 +27,8 @@ export interface StreamHost {
   expireAt(monotonicMs: number): void;
   /** Calls `readable` of the stream's listener soon. */
   wake(stream: Stream): void;
+  /** This side has reset a stream on which the client may still be sending. */
+  cutOff(id: number): void;
   forget(stream: Stream): void;
 }
 
@@ -42,6 +44,8 @@ const empty = Buffer.alloc(0);
 /** One stream of HTTP/2 with the messages of gRPC in it, and its two windows. */
 export class Stream {
   readonly id: number;
+  /** By the monotonic clock. */
+  readonly openedMs: number;
   readonly #host: StreamHost;
   listener: StreamListener | undefined;
   sendWindow: number;
@@ -62,8 +66,9 @@ export class Stream {
   #trailers: Buffer | undefined;
   #deadlineMs = Infinity;
 
-  constructor(id: number, host: StreamHost, sendWindow: number) {
+  constructor(id: number, host: StreamHost, sendWindow: number, openedMs: number) {
     this.id = id;
+    this.openedMs = openedMs;
     this.#host = host;
     this.sendWindow = sendWindow;
   }
@@ -192,7 +197,9 @@ export class Stream {
   }
 
   reset(code: number): void {
-    if (!this.isClosed) this.#host.output.word(frameTypes.reset, this.id, code);
+    if (this.isClosed) return;
+    this.#host.output.word(frameTypes.reset, this.id, code);
+    if (!this.hasEnded) this.#host.cutOff(this.id);
     this.close();
   }
 

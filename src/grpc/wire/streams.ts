@@ -25,6 +25,8 @@ export class Streams implements StreamHost {
   readonly #open = new Map<number, Stream>();
   /** They wait for room for a large request. */
   readonly #cramped = new Set<Stream>();
+  /** The ids of the last streams that were cut off, the oldest first. */
+  readonly #cutOff: number[] = [];
   #reservedBytes = 0;
   #readable: Stream[] = [];
   /** Of a new stream, as the client has set it. */
@@ -47,9 +49,18 @@ export class Streams implements StreamHost {
   }
 
   open(id: number): Stream {
-    const stream = new Stream(id, this, this.#firstWindow);
+    const stream = new Stream(id, this, this.#firstWindow, this.#options.clock.monotonicMs());
     this.#open.set(id, stream);
     return stream;
+  }
+
+  cutOff(id: number): void {
+    if (this.#cutOff.push(id) > this.#options.limits.streamsPerConnectionMax) this.#cutOff.shift();
+  }
+
+  /** Its frames may have been on their way, and are to be dropped: RFC 9113 section 5.1. */
+  wasCutOff(id: number): boolean {
+    return this.#cutOff.includes(id);
   }
 
   forget(stream: Stream): void {

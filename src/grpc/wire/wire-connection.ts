@@ -131,15 +131,13 @@ export class WireConnection {
       return this.#continuation(type, flags, id, payload);
     if (type === frameTypes.headers) return this.#headers(flags, id, payload);
     if (type === frameTypes.data) return this.#data(flags, id, payload);
+    if (type === frameTypes.reset) return this.#reset(id, payload);
     this.#guard.spend();
     switch (type) {
       case frameTypes.windowUpdate:
         return this.#windowUpdate(id, sized(payload, 4).readUInt32BE(0) & windowBytesMax);
       case frameTypes.ping:
         return this.#pinged(flags, ofConnection(id, sized(payload, pingBytes)));
-      case frameTypes.reset:
-        sized(payload, 4);
-        return this.#named(id)?.close();
       case frameTypes.settings:
         return this.#settings(flags, ofConnection(id, payload));
       case frameTypes.priority:
@@ -164,10 +162,21 @@ export class WireConnection {
     return this.#streams.get(id);
   }
 
+  #reset(id: number, payload: Buffer): void {
+    sized(payload, 4);
+    const stream = this.#named(id);
+    const openMs = stream === undefined ? 0 : this.#options.clock.monotonicMs() - stream.openedMs;
+    // While there is no leader, a client may give up on all its calls. The limit of streams keeps that slow.
+    if (openMs < this.#options.limits.earlyResetMs) this.#guard.spend();
+    stream?.close();
+  }
+
   #refuse(id: number, code: number): void {
     this.#guard.spend();
+    const stream = this.#streams.get(id);
+    if (stream !== undefined) return stream.reset(code);
     this.#output.word(frameTypes.reset, id, code);
-    this.#streams.get(id)?.close();
+    this.#streams.cutOff(id);
   }
 
   #data(flags: number, id: number, payload: Buffer): void {
@@ -181,7 +190,8 @@ export class WireConnection {
     if (stream === undefined) {
       // It may have been on its way when this side ended the stream, in any number of frames.
       if (bytes.length === 0) this.#guard.spend();
-      return this.#output.word(frameTypes.reset, id, errorCodes.streamClosed);
+      if (!this.#streams.wasCutOff(id)) this.#output.word(frameTypes.reset, id, errorCodes.streamClosed);
+      return;
     }
     if (stream.hasEnded) return this.#refuse(id, errorCodes.streamClosed);
     if (bytes.length === 0 && !isLast) this.#guard.spend();
@@ -253,6 +263,7 @@ export class WireConnection {
   #trailers(id: number, areRight: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
+      if (this.#streams.wasCutOff(id)) return this.#guard.spend();
       const code = id === this.#lastStreamId ? errorCodes.streamClosed : errorCodes.protocol;
       throw new ConnectionError(code, `the stream ${id} cannot be opened again`);
     }

@@ -101,7 +101,7 @@ export class WireServer implements Wire {
       }
       const ms = Math.floor(Number.parseInt(timeout, 10) * (unitMs[timeout.slice(-1)] as number));
       deadlineMs = this.#clock.wallMs() + ms;
-      stream.deadlineMs = this.#clock.monotonicMs() + ms;
+      stream.deadlineMs = stream.openedMs + ms;
     }
     stream.listener = new WireCall(stream, head, method, origin, deadlineMs);
   }
