@@ -74,11 +74,11 @@ export class Catalog {
     if (arena.count === 0) this.#drop(arena);
   }
 
-  /** An instance from the store. */
+  /** An instance from the store, in order of keys. */
   load(name: InstanceName, view: Uint8Array, modifyRevision: number): ServiceArena {
     const arena = this.#obtain(name.namespace, name.service);
-    assert(arena.get(name.id) === undefined, 'instance loaded twice');
-    this.#store(arena, name.id, view);
+    arena.append(name.id, view);
+    this.#instances += 1;
     if (modifyRevision > arena.modifyRevision) arena.modifyRevision = modifyRevision;
     return arena;
   }

@@ -3,7 +3,7 @@ import { WireReader } from '../base/wire-reader.ts';
 import { WireWriter } from '../base/wire-writer.ts';
 import { historyKey } from './keys.ts';
 import type { ServiceName } from './interfaces.ts';
-import { isInstanceName } from './names.ts';
+import { LoadedNames, skipInstanceId, skipText } from './loaded-names.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import { RecordQueue } from './record-queue.ts';
 import { SequenceList } from './sequence-list.ts';
@@ -54,6 +54,7 @@ export class History {
   readonly #queue = new RecordQueue(0);
   /** Sequences of the records by namespace and service. */
   readonly #namespaces = new Map<string, OfNamespace>();
+  readonly #loadedNames = new LoadedNames();
   #floor = 0;
   /** Revisions above the floor that have changed instances: those of other tables do not count. */
   #revisions = 0;
@@ -157,9 +158,7 @@ export class History {
    * @param mayPass There may be revisions that have changed no instance.
    */
   load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
-    const event = decodeEvent(record);
-    assertEvent(event);
-    assert(event.revision === revision, () => `history: revision ${event.revision} at ${revision}`);
+    const service = decodeStrictly('history record', record, (reader) => this.#check(reader, record, revision));
     if (this.#queue.count === 0) {
       // What is there of a revision that has lost its first records is forgotten already.
       this.#floor = index === 0 ? revision - 1 : revision;
@@ -172,18 +171,46 @@ export class History {
     if (index === 0) this.#revisions += 1;
     this.#revision = revision;
     this.#lastIndex = index;
-    this.#enter(event.name);
-    this.#queue.push(record);
+    this.#enter(service);
+    this.#queue.append(record);
   }
 
   /** After a load: the history ends where the state stands; an empty one begins there. */
   finishLoad(revision: number, mayPass = false): void {
+    this.#loadedNames.clear();
     if (this.#queue.count === 0) {
       this.#floor = revision;
       this.#revision = revision;
     }
     if (mayPass) this.pass(revision);
     assert(this.#revision === revision, () => `history ends at ${this.#revision}, the state at ${revision}`);
+  }
+
+  /**
+   * Throws unless `apply` can have written the record, and returns its service. Reads what `decodeEvent` reads, but
+   * makes no strings, since a start checks every record.
+   */
+  #check(reader: WireReader, record: Uint8Array, revision: number): ServiceName {
+    const found = readRevision(reader);
+    assert(found === revision, () => `history: revision ${found} at ${revision}`);
+    const kind = readChoice(reader, kinds, 'change');
+    const service = this.#loadedNames.read(reader, record);
+    skipInstanceId(reader);
+    if (record[0] === historyFormatOfCause) {
+      reader.varint();
+      for (let texts = 0; texts < 3; texts += 1) skipText(reader, record);
+    }
+    if (kind === 'delete') {
+      readChoice(reader, causes, 'cause');
+      skipText(reader, record);
+    }
+    if (kind === 'delete' || readFlag(reader)) {
+      assert(checkedMetaOf(reader.sized()).modifyRevision < revision, 'history: before from the future');
+    }
+    if (kind === 'put') {
+      assert(checkedMetaOf(reader.sized()).modifyRevision === revision, 'history: view of another revision');
+    }
+    return service;
   }
 
   /** Takes what the writer holds. */
@@ -199,7 +226,7 @@ export class History {
   }
 
   /** The next record of the queue is of this service. */
-  #enter({ namespace, service }: InstanceName): void {
+  #enter({ namespace, service }: ServiceName): void {
     let found = this.#namespaces.get(namespace);
     if (found === undefined) {
       found = { all: new SequenceList(), services: new Map() };
@@ -289,13 +316,4 @@ function readCause(reader: WireReader): ChangeCause {
     origin: reader.sizedString(),
     reason: reader.sizedString(),
   };
-}
-
-/** Throws InvariantError unless the event is one that apply can have caused. */
-function assertEvent(event: ChangeEvent): void {
-  const { revision, name, before } = event;
-  assert(isInstanceName(name), 'history: malformed instance name');
-  assert(before === undefined || checkedMetaOf(before).modifyRevision < revision, 'history: before from the future');
-  if (event.kind === 'delete') return;
-  assert(checkedMetaOf(event.view).modifyRevision === revision, 'history: view of another revision');
 }

@@ -17,14 +17,15 @@
  * Keys are ASCII, so their order by code unit is their byte order. Numbers are 14 hexadecimal digits, an index four.
  */
 import { assert, InvariantError } from '../base/assert.ts';
-import { isInstanceName, isNamespace, isServiceName } from './names.ts';
+import { isInstanceId, isInstanceName, isNamespace, isServiceName } from './names.ts';
 import type { InstanceName } from './types.ts';
 
 export const metaKey = 'a';
+export const instancePrefix = 'c/';
+export const historyPrefix = 'f/';
 
 const numberDigits = 14;
 const indexDigits = 4;
-const hexadecimal = /^[0-9a-f]+$/;
 /** Of a record of a table. */
 export const tableIdLengthMax = 1_024;
 /** Of any record. */
@@ -136,6 +137,31 @@ export function parseKey(key: string): ParsedKey {
   }
 }
 
+/** Parses keys that come in order. Most instances belong to the service of the one before, whose name is reused. */
+export class KeyParser {
+  /** What the key of the last instance had before its id. */
+  #prefix = '';
+  #namespace = '';
+  #service = '';
+
+  /** As `parseKey`, but the id of an instance may share the memory of the key. */
+  parse(key: string): ParsedKey {
+    if (this.#prefix !== '' && key.slice(0, this.#prefix.length) === this.#prefix) {
+      const id = key.slice(this.#prefix.length);
+      assert(isInstanceId(id), () => malformed(key));
+      return { kind: 'instance', name: { namespace: this.#namespace, service: this.#service, id } };
+    }
+    const parsed = parseKey(key);
+    this.#prefix = '';
+    if (parsed.kind === 'instance') {
+      this.#prefix = key.slice(0, -parsed.name.id.length);
+      this.#namespace = parsed.name.namespace;
+      this.#service = parsed.name.service;
+    }
+    return parsed;
+  }
+}
+
 /** The name in a text that `instanceText` gave. */
 export function instanceNameIn(text: string): InstanceName {
   const [namespace = '', service = '', id = ''] = text.split('/');
@@ -159,10 +185,16 @@ function fixedNumber(value: number): string {
 }
 
 function parsedNumber(text: string, key: string, digits: number = numberDigits): number {
-  const value = Number.parseInt(text, 16);
-  const isNumber = text.length === digits && hexadecimal.test(text) && Number.isSafeInteger(value);
-  assert(isNumber, () => malformed(key));
+  let value = text.length === digits ? 0 : Number.NaN;
+  for (let at = 0; at < digits; at += 1) value = value * 16 + digitOf(text.charCodeAt(at));
+  assert(Number.isSafeInteger(value), () => malformed(key));
   return value;
+}
+
+/** NaN for anything but 0-9 and a-f. */
+function digitOf(code: number): number {
+  if (code >= 0x30 && code <= 0x39) return code - 0x30;
+  return code >= 0x61 && code <= 0x66 ? code - 0x57 : Number.NaN;
 }
 
 function malformed(key: string): string {

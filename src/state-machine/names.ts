@@ -21,6 +21,11 @@ export function isInstanceId(text: string): boolean {
   return instanceId.test(text);
 }
 
+/** Whether `isInstanceId` allows this character. */
+export function isInstanceIdCode(code: number): boolean {
+  return code > 0x20 && code < 0x7f && code !== 0x22 && code !== 0x2f;
+}
+
 /** 1 to 64 printable ASCII characters without space. */
 export function isRequestId(text: string): boolean {
   return requestId.test(text);

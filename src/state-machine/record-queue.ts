@@ -48,6 +48,12 @@ export class RecordQueue {
 
   /** Copies the record in; returns the copy. */
   push(record: Uint8Array): Uint8Array {
+    this.append(record);
+    return this.get(this.#next - 1);
+  }
+
+  /** Copies the record in. */
+  append(record: Uint8Array): void {
     if (this.count === this.#places.length) this.#growPlaces();
     let tail = this.#chunks.at(-1);
     // Behind a full chunk even an empty record finds no place: its offset would be in the next one.
@@ -63,7 +69,6 @@ export class RecordQueue {
     this.#lengths[slot] = record.length;
     this.#next += 1;
     this.#bytes += record.length;
-    return tail.subarray(offset, offset + record.length);
   }
 
   get(sequence: number): Uint8Array {

@@ -21,7 +21,7 @@ import type {
   StatePosition,
   TableHistory,
 } from './interfaces.ts';
-import { metaKey, parseKey } from './keys.ts';
+import { KeyParser, metaKey } from './keys.ts';
 import { lockTable } from './lock-table.ts';
 import { LeaseTable } from './lease-table.ts';
 import { decodeMeta, encodeMeta, initialMeta } from './meta-codec.ts';
@@ -58,6 +58,7 @@ export class RegistryState implements Registry {
   /** The counters' record as of the last freeze or load. */
   #metaFrozen = encodeMeta(initialMeta);
   #loadedKey = '';
+  readonly #keys = new KeyParser();
 
   constructor(
     bounds: StateMachineBounds = stateMachineBounds,
@@ -147,7 +148,7 @@ export class RegistryState implements Registry {
     assert(this.#loadedKey < key, () => `key ${key} loaded after ${this.#loadedKey}`);
     assert(key === metaKey || this.#loadedKey !== '', 'records without counters');
     this.#loadedKey = key;
-    const parsed = parseKey(key);
+    const parsed = this.#keys.parse(key);
     if (parsed.kind === 'meta') {
       this.#loadMeta(value);
       return;

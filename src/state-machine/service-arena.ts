@@ -5,7 +5,9 @@ import { SortedBlocks } from './sorted-blocks.ts';
 
 const idBytesMax = 256;
 /** Before the view in each record: the length of the id less 1, the id. */
-const head = Buffer.alloc(1 + idBytesMax);
+const head = new Uint8Array(1 + idBytesMax);
+/** The start of `head`, by the length of the id. */
+const heads = Array.from({ length: 1 + idBytesMax }, (_, length) => head.subarray(0, 1 + length));
 
 /**
  * The instances of one service, each a record of id and view in an arena, found by the hash of the id or, where that
@@ -108,15 +110,23 @@ export class ServiceArena {
   put(id: string, view: Uint8Array): void {
     const found = this.#find(id);
     const slot = found >= 0 ? found : (this.#freeSlots.pop() ?? this.#order.size);
-    assert(id.length >= 1 && id.length <= idBytesMax, 'length of an id');
-    head[0] = id.length - 1;
-    head.write(id, 1, 'latin1');
-    this.#records.put(slot, head.subarray(0, 1 + id.length), view);
+    this.#records.put(slot, headOf(id), view);
     if (found >= 0) return;
     if (this.#placeId !== id) this.#seek(id);
     this.#order.insert(slot);
     this.#cache.remember(textHash(id), slot, this.#order.size);
     this.#soughtSlot = slot;
+  }
+
+  /** For a load: the id comes after all others, and none was deleted. The cache learns it when it is first sought. */
+  append(id: string, view: Uint8Array): void {
+    const slot = this.#order.size;
+    assert(slot === 0 || this.#compareTo(slot - 1, id) < 0, 'instance loaded twice or out of order');
+    this.#records.put(slot, headOf(id), view);
+    this.#order.append(slot);
+    this.#soughtId = id;
+    this.#soughtSlot = slot;
+    this.#placeId = '';
   }
 
   delete(id: string): void {
@@ -167,4 +177,12 @@ export class ServiceArena {
     }
     return length - id.length;
   }
+}
+
+/** Valid until the next call. */
+function headOf(id: string): Uint8Array {
+  assert(id.length >= 1 && id.length <= idBytesMax, 'length of an id');
+  head[0] = id.length - 1;
+  for (let i = 0; i < id.length; i += 1) head[1 + i] = id.charCodeAt(i);
+  return heads[id.length] as Uint8Array;
 }

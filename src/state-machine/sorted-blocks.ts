@@ -70,10 +70,17 @@ export class SortedBlocks {
       grown.set(block.items);
       block.items = grown;
     }
-    block.items.copyWithin(this.#at + 1, this.#at, block.count);
+    if (this.#at < block.count) block.items.copyWithin(this.#at + 1, this.#at, block.count);
     block.items[this.#at] = item;
     block.count += 1;
     this.#size += 1;
+  }
+
+  /** Inserts behind all others. */
+  append(item: number): void {
+    this.#block = Math.max(0, this.#blocks.length - 1);
+    this.#at = this.#blocks[this.#block]?.count ?? 0;
+    this.insert(item);
   }
 
   /** Removes the item at the place sought. */

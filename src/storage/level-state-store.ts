@@ -244,9 +244,12 @@ async function* readPairs(
   const range = { gte: firstStateKey.toString(), keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
   const iterator = database.iterator<string, Buffer>(snapshot === undefined ? range : { ...range, snapshot });
   try {
-    for (;;) {
-      const pairs = await nextPairs(iterator, path, batchMax);
+    for (let next = nextPairs(iterator, path, batchMax); ; ) {
+      const pairs = await next;
       if (pairs.length === 0) return;
+      // LevelDB reads on in its own thread while the caller works. A caller that stops early ignores the result.
+      next = nextPairs(iterator, path, batchMax);
+      next.catch(() => undefined);
       yield pairs.map(([key, sealed]) => ({ key, value: openValue(key, sealed, path) }));
     }
   } finally {
