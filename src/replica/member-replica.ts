@@ -111,17 +111,19 @@ export class MemberReplica implements Replica {
   async #stop(graceMs: number): Promise<void> {
     const { clock, consensus } = this.#options;
     const endMs = clock.monotonicMs() + graceMs;
+    // The flat file is optional, so it must leave time to close everything.
+    const flatEndMs = endMs - graceMs / 5;
     await this.handOver(graceMs / 2);
     try {
-      await within(clock, endMs - clock.monotonicMs(), graceMs, this.#close());
+      await within(clock, endMs - clock.monotonicMs(), graceMs, this.#close(flatEndMs));
     } finally {
       await consensus.stop(Math.max(0, endMs - clock.monotonicMs()));
     }
   }
 
-  async #close(): Promise<void> {
+  async #close(flatEndMs: number): Promise<void> {
     if (this.#serving !== undefined) {
-      await this.#serving.stop();
+      await this.#serving.stop(flatEndMs);
       return;
     }
     // A running start notices the phase at its next step and ends. Its own caller gets its error.

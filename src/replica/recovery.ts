@@ -4,6 +4,7 @@ import type { Registry } from '../state-machine/interfaces.ts';
 import { loadState } from '../storage/state-loader.ts';
 import type { StateDirectory, StateMark, StateStore } from '../storage/state-store.ts';
 import type { ConsensusPort, RecoveredConsensus } from './consensus/consensus-port.ts';
+import { loadFlat, type Unchecked } from './flat-start.ts';
 import type { FlushedState, ServingStorage } from './storage.ts';
 
 export interface LostState {
@@ -20,6 +21,8 @@ export interface Recovered {
   readonly consensus: RecoveredConsensus;
   /** Undefined if the state is intact. Otherwise the state is empty, and this says where it can be recovered from. */
   readonly lost: LostState | undefined;
+  /** Set if the state came from the flat file. */
+  readonly unchecked?: Unchecked | undefined;
 }
 
 /**
@@ -44,7 +47,8 @@ export async function recover(
   else if (index < baseIndex) text = `ends at index ${index}, the log begins after ${baseIndex}: a flush was lost`;
   else if (index > lastIndex) text = `ends at index ${index}, what is left of the log at ${lastIndex}`;
   if (opened.problem === undefined && text === undefined) {
-    return { directory: opened.directory, state: opened.state, consensus: found, lost: undefined };
+    const { directory, state, unchecked } = opened;
+    return { directory, state, consensus: found, lost: undefined, unchecked };
   }
   const problem = opened.problem ?? new StorageError('damaged', 'state', text ?? '');
   // After a bug in this build, the log would lead to the same wrong state.
@@ -63,6 +67,7 @@ type Opened =
       readonly flushed: FlushedState;
       readonly directory: StateDirectory;
       readonly state: Registry;
+      readonly unchecked: Unchecked | undefined;
       problem?: undefined;
     }
   | { readonly flushed: FlushedState; readonly directory: StateDirectory | undefined; readonly problem: StorageError };
@@ -71,10 +76,11 @@ async function openState(storage: ServingStorage, createState: () => Registry): 
   let directory: StateDirectory | undefined;
   try {
     directory = await storage.openState();
-    const state = await loadRegistry(directory.store, createState);
+    const flat = await loadFlat(directory.store, createState);
+    const state = flat?.state ?? (await loadRegistry(directory.store, createState));
     // A damaged log may restart after this state, so a power loss must not undo the last flush.
     if (directory.store.mark.index > 0) await directory.store.syncDirectory();
-    return { flushed: flushedIn(directory, false), directory, state };
+    return { flushed: flushedIn(directory, false), directory, state, unchecked: flat?.unchecked };
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') {
       await directory?.close();

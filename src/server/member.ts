@@ -212,6 +212,7 @@ export class Member {
             // A fenced member serves nothing: its watches must continue on other members.
             if (event.kind === 'fenced')
               made.member?.hub.interrupt('the state of this member differs from the majority');
+            if (event.kind === 'state-lost') made.member?.hub.interrupt('the stored state of this member is damaged');
             if (event.kind === 'removed') made.member?.sendClientsAway();
             options.replicaObserver.event(event);
           },

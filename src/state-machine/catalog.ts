@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import type { ArenaTable } from './arena-table.ts';
 import { WireWriter } from '../base/wire-writer.ts';
-import type { NamespaceSummary, ServiceSummary } from './interfaces.ts';
+import type { HeldRange, NamespaceSummary, ServiceSummary } from './interfaces.ts';
 import { instanceKey, serviceKey } from './keys.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import type { ServiceArena } from './service-arena.ts';
@@ -94,6 +94,16 @@ export class Catalog {
     assert(revision > 0 && revision <= revisionMax, 'removal from the future');
     arena.removalRevision = revision;
     if (revision > arena.modifyRevision) arena.modifyRevision = revision;
+  }
+
+  /** All instances as they are stored. */
+  *records(): HeldRange['records'] {
+    const arenas = [...this.#namespaces.values()].flatMap(({ services }) => [...services.values()]);
+    // Keys are not in the order of names: "a-b/" comes before "a/".
+    for (const arena of arenas.sort((one, other) => (one.prefix < other.prefix ? -1 : 1))) {
+      const prefix = instanceKey(arena.namespace, arena.service, '');
+      for (const slot of arena.slots('')) yield { key: prefix + arena.idAt(slot), value: arena.viewAt(slot) };
+    }
   }
 
   /** Services in order of their names, those that begin with `prefix` and come after `afterService`. */

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import { WireWriter } from '../base/wire-writer.ts';
 import { historyKey } from './keys.ts';
-import type { ServiceName } from './interfaces.ts';
+import type { HeldRange, ServiceName } from './interfaces.ts';
 import { LoadedNames, skipInstanceId, skipText } from './loaded-names.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import { RecordQueue } from './record-queue.ts';
@@ -149,6 +149,18 @@ export class History {
       const event = decodeEvent(this.#queue.get(sequences.at(at)));
       if (event.revision <= this.#floor) return;
       yield event;
+    }
+  }
+
+  /** All changes as they are stored. */
+  *records(): HeldRange['records'] {
+    let [index, last] = [this.#firstIndex - 1, 0];
+    for (let sequence = this.#queue.first; sequence < this.#queue.next; sequence += 1) {
+      const value = this.#queue.get(sequence);
+      const revision = readRevision(new WireReader(value));
+      index = last === 0 || revision === last ? index + 1 : 0;
+      last = revision;
+      yield { key: historyKey(revision, index), value };
     }
   }
 

@@ -62,6 +62,12 @@ export interface FrozenChanges {
   changes(): Iterable<{ readonly key: string; readonly value: Uint8Array | undefined }>;
 }
 
+/** All records whose keys begin with `prefix`, in byte order of keys. Use them before the next change. */
+export interface HeldRange {
+  readonly prefix: string;
+  readonly records: Iterable<{ readonly key: string; readonly value: Uint8Array }>;
+}
+
 export interface LeaseInfo {
   readonly leaseId: number;
   readonly epoch: number;
@@ -120,10 +126,15 @@ export interface Registry {
   /**
    * Loading from a store: begin, add in key byte order, finish. Only on a new object. Adding throws StorageError
    * 'refused' where the state has a feature level that this build does not support, before it reads any further.
+   *
+   * @param knownHash The hash of the records, which is then not computed: the caller must check it in another way. The
+   *   state keeps no memory of the values in such a load, so the caller may reuse it.
    */
-  beginLoad(position: { readonly index: number; readonly term: number; readonly revision: number }): void;
+  beginLoad(position: Pick<StatePosition, 'index' | 'term' | 'revision'>, knownHash?: string): void;
   addLoaded(key: string, value: Uint8Array): void;
   finishLoad(): { readonly stateHash: string };
+  /** The records that memory holds as they are stored, in order of their prefixes: instances and their history. */
+  heldRanges(): readonly HeldRange[];
 
   /** Changed since the last freeze. At most one frozen set at a time; release it when durable (on failure: crash). */
   freeze(): FrozenChanges;

@@ -35,6 +35,11 @@ export class PersistedRecords {
     this.#add(key, value);
   }
 
+  /** A loaded record whose hash is known already. */
+  counted(key: string, value: Uint8Array): void {
+    this.#bytes += key.length + value.length;
+  }
+
   #add(key: string, value: Uint8Array): void {
     this.hash.add(key, value);
     this.#bytes += key.length + value.length;

@@ -11,6 +11,7 @@ import { History } from './history.ts';
 import type {
   AppliedEntry,
   FrozenChanges,
+  HeldRange,
   LeaseInfo,
   NamespaceSummary,
   Registry,
@@ -21,7 +22,7 @@ import type {
   StatePosition,
   TableHistory,
 } from './interfaces.ts';
-import { KeyParser, metaKey } from './keys.ts';
+import { historyPrefix, instancePrefix, KeyParser, metaKey } from './keys.ts';
 import { lockTable } from './lock-table.ts';
 import { LeaseTable } from './lease-table.ts';
 import { decodeMeta, encodeMeta, initialMeta } from './meta-codec.ts';
@@ -58,6 +59,7 @@ export class RegistryState implements Registry {
   /** The counters' record as of the last freeze or load. */
   #metaFrozen = encodeMeta(initialMeta);
   #loadedKey = '';
+  #knownHash: string | undefined;
   readonly #keys = new KeyParser();
 
   constructor(
@@ -135,9 +137,10 @@ export class RegistryState implements Registry {
     return turn.outcome;
   }
 
-  beginLoad(position: { readonly index: number; readonly term: number; readonly revision: number }): void {
+  beginLoad(position: Pick<StatePosition, 'index' | 'term' | 'revision'>, knownHash?: string): void {
     assertEqual(this.#phase, 'new', 'phase before a load');
     this.#phase = 'loading';
+    this.#knownHash = knownHash;
     this.#index = position.index;
     this.#term = position.term;
     this.#parts.counters.revision = position.revision;
@@ -153,8 +156,12 @@ export class RegistryState implements Registry {
       this.#loadMeta(value);
       return;
     }
-    this.#records.loaded(key, value);
-    this.#load(parsed, value);
+    const isKnown = this.#knownHash !== undefined;
+    if (isKnown) this.#records.counted(key, value);
+    else this.#records.loaded(key, value);
+    // Instances and history are always copied. Other kinds may keep the value.
+    const isCopied = parsed.kind === 'instance' || parsed.kind === 'history';
+    this.#load(parsed, isKnown && !isCopied ? Buffer.from(value) : value);
   }
 
   finishLoad(): { readonly stateHash: string } {
@@ -165,8 +172,16 @@ export class RegistryState implements Registry {
     this.#parts.leases.assertLoaded();
     const { counters } = this.#parts;
     this.#parts.history.finishLoad(counters.revision, counters.featureLevel >= tablesLevel);
+    if (this.#knownHash !== undefined) this.#records.hash.setWithout(this.#knownHash, metaKey, this.#metaFrozen);
     this.#phase = 'ready';
     return { stateHash: this.stateHash() };
+  }
+
+  heldRanges(): readonly HeldRange[] {
+    return [
+      { prefix: instancePrefix, records: this.#parts.catalog.records() },
+      { prefix: historyPrefix, records: this.#parts.history.records() },
+    ];
   }
 
   freeze(): FrozenChanges {

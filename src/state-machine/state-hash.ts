@@ -43,6 +43,14 @@ export class StateHash {
     return hexOf(total);
   }
 
+  /** The reverse of `hexWith`: takes the sum from `hex`, less one record. */
+  setWithout(hex: string, key: string, value: Uint8Array): void {
+    for (let word = 0; word < sha256HeadWords; word += 1) {
+      this.#sum[word] = Number.parseInt(hex.slice(word * 8, word * 8 + 8), 16);
+    }
+    this.remove(key, value);
+  }
+
   #digest(key: string, value: Uint8Array): void {
     const valueAt = keyLengthBytes + key.length;
     const isLong = value.length > copiedBytesMax;

@@ -2,22 +2,30 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
 import { awaitPool } from '../base/system-pool.ts';
+import type { HeldRange } from '../state-machine/interfaces.ts';
 import { FailStop } from './fail-stop.ts';
+import { findFlat, removeFlat, writeFlat } from './flat-file.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { levelError, openLevel, readBatchBytes, syncFilesAndDirectory, syncPath } from './level-files.ts';
 import { firstStateKey, markKey, openValue, sealValue } from './state-envelope.ts';
 import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark } from './state-mark.ts';
 import { takeInSlices } from './state-slices.ts';
-import type { StateChange, StateMark, StateSnapshot, StateStore } from './state-store.ts';
+import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore } from './state-store.ts';
 
 type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
 type LevelBatch = ReturnType<LevelDatabase['batch']>;
+type KeyRange = { readonly gte: string; readonly lt?: string };
+
+const allKeys: KeyRange = { gte: firstStateKey.toString() };
+/** Pairs in one read for the flat file. */
+const flatBatchMax = 1_000;
 
 /**
  * The state in one LevelDB directory. Flushes go one at a time; reads and snapshots may go on beside them. After the
  * first error of any call every later one is refused, because LevelDB itself would go on and lose what it accepts.
  */
 export class LevelStateStore implements StateStore {
+  readonly flat: FlatState | undefined;
   readonly #path: string;
   readonly #database: LevelDatabase;
   readonly #clock: Clock;
@@ -26,7 +34,8 @@ export class LevelStateStore implements StateStore {
   #flushing: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string, database: LevelDatabase, clock: Clock, mark: StateMark) {
+  private constructor(path: string, database: LevelDatabase, clock: Clock, mark: StateMark, flat?: FlatState) {
+    this.flat = flat;
     this.#path = path;
     this.#database = database;
     this.#clock = clock;
@@ -40,10 +49,13 @@ export class LevelStateStore implements StateStore {
    * @throws StorageError 'damaged' where its files or its mark are missing or damaged; nothing is changed or deleted.
    */
   static async open(path: string, clock: Clock): Promise<LevelStateStore> {
+    const flatOf = await findFlat(path);
     const database = await openLevel(path, 'existing');
     try {
       const mark = await readMark(database, path, undefined);
-      return new LevelStateStore(path, database, clock, mark);
+      const flat = flatOf(mark);
+      if (flat === undefined) await removeFlat(path);
+      return new LevelStateStore(path, database, clock, mark, flat);
     } catch (error) {
       await database.close();
       throw error;
@@ -95,6 +107,24 @@ export class LevelStateStore implements StateStore {
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
+  }
+
+  closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
+    assert(this.#flushing === undefined, 'flat file of a state store during a flush');
+    const batches = this.#stop.guardEach(this.#readAround(held));
+    return writeFlat(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
+  }
+
+  /** All records: those of `held` from there, the others from LevelDB. */
+  async *#readAround(held: readonly HeldRange[]): AsyncIterable<Iterable<StateChange>> {
+    let { gte } = allKeys;
+    for (const { prefix, records } of held) {
+      yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte, lt: prefix });
+      yield records;
+      // After every ASCII key with this prefix.
+      gte = `${prefix}\u007f`;
+    }
+    yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte });
   }
 
   async #close(): Promise<void> {
@@ -238,10 +268,11 @@ async function* readPairs(
   path: string,
   batchMax: number,
   snapshot: LevelSnapshot | undefined,
+  keys: KeyRange = allKeys,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
   assert(Number.isSafeInteger(batchMax) && batchMax >= 1, () => `batches of at most ${batchMax} pairs`);
   // Measured: a pair takes a quarter less with its key as text, since LevelDB's binding makes a Buffer slowly.
-  const range = { gte: firstStateKey.toString(), keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
+  const range = { ...keys, keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
   const iterator = database.iterator<string, Buffer>(snapshot === undefined ? range : { ...range, snapshot });
   try {
     for (let next = nextPairs(iterator, path, batchMax); ; ) {

@@ -24,7 +24,10 @@ export interface StateSink {
  * @throws StorageError 'damaged' where a value or the hash does not match; what the sink holds must not be used then.
  *   What the sink refuses as a StorageError is thrown on.
  */
-export async function loadState(store: StateStore, sink: StateSink): Promise<{ readonly keys: number }> {
+export async function loadState(
+  store: Pick<StateStore, 'mark' | 'readAll'>,
+  sink: StateSink,
+): Promise<{ readonly keys: number }> {
   const { mark } = store;
   assertStateMark(mark);
   sink.begin(mark);

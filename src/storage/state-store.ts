@@ -1,3 +1,4 @@
+import type { HeldRange } from '../state-machine/interfaces.ts';
 import type { MembershipRecord } from './entry-log.ts';
 import type { LogBase } from './log-types.ts';
 
@@ -38,6 +39,26 @@ export interface StateStore {
   /** A consistent iterator over exactly one flushed mark, also while flushes go on. Close it when done. */
   openSnapshot(): Promise<StateSnapshot>;
   close(): Promise<void>;
+  /** The flat file of the last stop, if it is sealed for the state as it was opened. Only LevelDB has one. */
+  readonly flat?: FlatState | undefined;
+  /**
+   * Writes a flat file and closes the store. No flush may be running. After a rejection there is no file, and `close`
+   * must still be called.
+   *
+   * @param held Records as of `mark` that need not be read from the store, in order of their prefixes.
+   * @param isLate Asked before each step. True: give up.
+   */
+  closeWithFlat?(held: readonly HeldRange[], isLate: () => boolean): Promise<void>;
+}
+
+/** All records of a state in one file: see flat-file.ts. */
+export interface FlatState {
+  /** Of all records, as `BlockPacker` computes it. */
+  readonly checksum: number;
+  /** In byte order of keys. A value is valid only during its call. Rejects if the file is damaged. */
+  read(add: (key: string, value: Uint8Array) => void): Promise<void>;
+  /** Never rejects. */
+  remove(): Promise<void>;
 }
 
 export interface StateSnapshot {

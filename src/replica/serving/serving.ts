@@ -1,4 +1,5 @@
 import type { Timer } from '../../base/clock.ts';
+import { StorageError } from '../../base/errors.ts';
 import type { LogBase, MemberId, SoftState } from '../../raft/types.ts';
 import { encodeCommand } from '../../state-machine/command-codec.ts';
 import type { Command, CommandResult } from '../../state-machine/types.ts';
@@ -7,6 +8,8 @@ import type { ConsensusTurn } from '../consensus/consensus-turn.ts';
 import type { ConsensusPort, ConsensusStart } from '../consensus/consensus-port.ts';
 import { Duties, type DutyParts } from '../duty.ts';
 import { weightOf } from '../entry-weight.ts';
+import type { ReplicaEvent } from '../events.ts';
+import { checkFlat, leaveFlat } from '../flat-start.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { LeaseService, renewAt, unavailable } from '../leases/lease-service.ts';
 import { heldKeys, heldLocks, LockReleases } from '../leases/lock-releases.ts';
@@ -124,6 +127,9 @@ export class Serving {
     this.#consensus.start(start);
     flusher.start();
     restore.start();
+    const { clock, recovered } = this.#options;
+    if (recovered.unchecked === undefined) return;
+    checkFlat(recovered.unchecked, clock, () => this.#stopped).catch((error: unknown) => this.#checkFailed(error));
   }
 
   async execute(command: Command, deadlineMs?: number): Promise<CommandResult> {
@@ -222,8 +228,12 @@ export class Serving {
     this.#options.observer.fatal(error);
   }
 
-  /** Refuses new calls, makes everything written durable, and closes the disk. */
-  async stop(): Promise<void> {
+  /**
+   * Refuses new calls, makes everything written durable, and closes the disk.
+   *
+   * @param flatEndMs At this monotonic time, the member gives up writing the flat file.
+   */
+  async stop(flatEndMs: number): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#scheduled?.cancel();
@@ -239,6 +249,10 @@ export class Serving {
     try {
       await this.#consensus.settle();
       await this.state.flusher.stop();
+      const { clock, recovered, storage } = this.#options;
+      if (this.#fenced || this.state.restore.isOpen) return;
+      const isLate = (): boolean => clock.monotonicMs() >= flatEndMs;
+      await leaveFlat(this.state.registry, recovered.directory.store, storage.space, isLate);
     } finally {
       await closeRecovered(this.#options.recovered, this.#consensus);
     }
@@ -294,15 +308,36 @@ export class Serving {
   }
 
   #fence(index: number, own: string, majority: string): void {
+    this.#withdraw({ kind: 'fenced', index, own, majority }, (applied) =>
+      this.state.restore.fenced(applied, `at index ${index}: ${own}, the majority has ${majority}`),
+    );
+  }
+
+  /** The check after a start from the flat file has failed. */
+  #checkFailed(error: unknown): void {
+    const { memberId, recovered } = this.#options;
+    const kind = error instanceof StorageError ? error.kind : undefined;
+    // A stop or a snapshot has closed the store.
+    if (this.#stopped || kind === 'refused' || recovered.directory.store !== recovered.unchecked?.store) return;
+    // The only voter ends. Its next start reads the store, and repairs it from the log if it can.
+    if (kind !== 'damaged' || this.orders.voters.every((id) => id === memberId)) this.onFatal(error);
+    else {
+      const event = { kind: 'state-lost', from: 'leader', problem: (error as StorageError).message } as const;
+      this.#withdraw(event, (applied) => this.state.restore.damaged(applied));
+    }
+  }
+
+  /** Stops serving, since the state may be wrong. `restore` gets the applied index and asks for another state. */
+  #withdraw(event: ReplicaEvent, restore: (applied: number) => void): void {
     if (this.#fenced) return;
     this.#fenced = true;
-    this.#options.observer.event({ kind: 'fenced', index, own, majority });
+    this.#options.observer.event(event);
     this.#duties.follow();
     // Results from a wrong state may be wrong, too.
     this.#calls.endAll(fenced());
     this.#barriers.failAll(fenced());
     const { index: applied, revision } = this.state.registry.position;
-    this.state.restore.fenced(applied, `at index ${index}: ${own}, the majority has ${majority}`);
+    restore(applied);
     // Wakes the owners of streams, which check whether this member still serves.
     this.#options.onApplied({ events: [], revision, sessions: [] });
   }

@@ -114,6 +114,11 @@ export class StateRestore {
     this.#want(index);
   }
 
+  /** The stored state is damaged, so this member asks the leader for its state. A restart would find that again. */
+  damaged(appliedIndex: number): void {
+    this.#want(Math.max(appliedIndex, this.#appliedTo));
+  }
+
   tick(nowTick: number): void {
     if (this.#needsState) {
       if (nowTick % Math.ceil(askEveryMs / this.#options.tickMs) === 0) this.#options.ask();

@@ -1,0 +1,107 @@
+// The fast way from a clean stop to the next start: see "The flat file" in docs/architecture/storage.md.
+import type { Clock } from '../base/clock.ts';
+import { StorageError } from '../base/errors.ts';
+import type { Registry } from '../state-machine/interfaces.ts';
+import { StateHash } from '../state-machine/state-hash.ts';
+import type { DiskSpace } from '../storage/disk-space.ts';
+import { BlockPacker } from '../storage/flat-blocks.ts';
+import { loadState } from '../storage/state-loader.ts';
+import type { StateChange, StateSnapshot, StateStore } from '../storage/state-store.ts';
+
+/** A smaller state loads from LevelDB in a fraction of a second, so it gets no flat file. */
+export const flatBytesMin: number = 8 * 1_024 * 1_024;
+
+/** Of the check, between two batches, ms. */
+const pauseMsMax = 10;
+
+/** A state that came from the flat file, and that `checkFlat` has yet to compare with the store. */
+export interface Unchecked {
+  readonly store: StateStore;
+  /** The store as it was at the start. */
+  readonly snapshot: StateSnapshot;
+  /** Of the records in the flat file. */
+  readonly checksum: number;
+}
+
+/**
+ * Writes the flat file and closes the store, if the store has exactly this state and the disk has room. Never rejects:
+ * without the file, the next start is only slower.
+ */
+export async function leaveFlat(
+  state: Pick<Registry, 'heldRanges' | 'position' | 'stateHash' | 'storedBytes'>,
+  store: StateStore,
+  space: Pick<DiskSpace, 'read'>,
+  isLate: () => boolean,
+): Promise<void> {
+  const { index, stateHash } = store.mark;
+  if (store.closeWithFlat === undefined || state.storedBytes < flatBytesMin) return;
+  if (state.position.index !== index || state.stateHash() !== stateHash) return;
+  try {
+    const { freeBytes, limitBytes } = await space.read();
+    // The file must not make the disk nearly full. Its records take at most a quarter more than in the state.
+    if (freeBytes >= (state.storedBytes + limitBytes) * 1.25) await store.closeWithFlat(state.heldRanges(), isLate);
+  } catch {
+    // The caller closes the store, and hears of a failure to do so.
+  }
+}
+
+/** Loads the state from the flat file, and removes the file. Undefined: there is none, or it cannot be used. */
+export async function loadFlat(
+  store: StateStore,
+  createState: () => Registry,
+): Promise<{ readonly state: Registry; readonly unchecked: Unchecked } | undefined> {
+  const { flat, mark } = store;
+  if (flat === undefined) return undefined;
+  const state = createState();
+  try {
+    state.beginLoad(mark, mark.stateHash);
+    await flat.read((key, value) => state.addLoaded(key, value));
+    if (state.finishLoad().stateHash !== mark.stateHash) return undefined;
+  } catch {
+    // If the fault is in the state and not in the file, the load from the store reports it.
+    return undefined;
+  } finally {
+    // Not awaited: to free a large file takes a while.
+    void flat.remove();
+  }
+  return { state, unchecked: { store, snapshot: await store.openSnapshot(), checksum: flat.checksum } };
+}
+
+/**
+ * Does what a load from the flat file left out: reads the store, computes its hash, and compares its records with those
+ * of the file. Pauses after each batch for as long as the batch took, so that calls go first.
+ *
+ * @throws StorageError 'damaged' as `loadState`, and if the records differ; 'refused' if the store was closed,
+ *   or if the member stops. The next start then checks again.
+ */
+export async function checkFlat(
+  { snapshot, checksum }: Unchecked,
+  clock: Clock,
+  isStopped: () => boolean,
+): Promise<void> {
+  const hash = new StateHash();
+  const packer = new BlockPacker();
+  async function* readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
+    let startMs = clock.monotonicMs();
+    for await (const batch of snapshot.read(batchMax)) {
+      yield batch;
+      const pauseMs = Math.min(clock.monotonicMs() - startMs, pauseMsMax);
+      await new Promise<void>((resolve) => void clock.setTimer(pauseMs, resolve));
+      if (isStopped()) throw new StorageError('refused', 'state', 'the member stops');
+      startMs = clock.monotonicMs();
+    }
+  }
+  const add = (key: string, value: Uint8Array): void => {
+    hash.add(key, value);
+    if (packer.add(key, value)) packer.take();
+  };
+  try {
+    const sink = { begin: () => undefined, add, finish: () => ({ stateHash: hash.hex() }) };
+    await loadState({ mark: snapshot.mark, readAll }, sink);
+  } finally {
+    await snapshot.close();
+  }
+  packer.take();
+  if (packer.checksum === checksum) return;
+  throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');
+}

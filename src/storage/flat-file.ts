@@ -1,0 +1,157 @@
+/*
+ * A copy of all records of a state in one file, which loads much faster than LevelDB. It lies in LevelDB's directory,
+ * so it is removed with its state. Nothing depends on it, and it is never synced: checksums find a torn one.
+ *
+ *   file = magic(8) checksum(4) seal(32) block...        blocks: flat-blocks.ts
+ *
+ * The checksum is that of the last block. The seal is a SHA-256 of the checksum, the mark, and LevelDB's files as the
+ * stop left them. Every opening of LevelDB changes its files, so a flat file is valid for one start only.
+ */
+import { createHash } from 'node:crypto';
+import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { awaitPool } from '../base/system-pool.ts';
+import { BlockPacker, blockBytesMax, blockBytesMin, blockHeadBytes, unpackRecords } from './flat-blocks.ts';
+import { encodeStateMark } from './state-mark.ts';
+import type { FlatState, StateChange, StateMark } from './state-store.ts';
+
+/** LevelDB, also that of older versions, ignores this name. */
+export const flatName = 'FLAT';
+
+const magic = Buffer.from('RCFLAT01');
+const sealAt = magic.length + 4;
+const headBytes = sealAt + 32;
+/** The files of LevelDB that hold data. */
+const levelFile = /^(?:CURRENT|MANIFEST-\d+|\d+\.(?:log|ldb|sst))$/;
+
+export interface FlatSource {
+  readonly mark: StateMark;
+  /** All records in byte order of keys. */
+  readonly batches: AsyncIterable<Iterable<StateChange>>;
+  /** Closes LevelDB. Called after the last record. */
+  readonly close: () => Promise<void>;
+  /** True: the time for the stop is used up. */
+  readonly isLate: () => boolean;
+}
+
+/** Writes the flat file into a directory of LevelDB. If it is late or fails, it rejects and leaves no file. */
+export async function writeFlat(directory: string, source: FlatSource): Promise<void> {
+  const goOn = (): void => {
+    if (source.isLate()) throw new Error('the time for the stop is used up');
+  };
+  try {
+    await withFile(join(directory, flatName), 'w', async (file) => {
+      const packer = new BlockPacker();
+      const writeBlock = async (): Promise<void> => {
+        goOn();
+        await awaitPool(file.writeFile(packer.take()));
+      };
+      await awaitPool(file.writeFile(Buffer.alloc(headBytes)));
+      for await (const batch of source.batches) {
+        for (const { key, value } of batch) if (value !== undefined && packer.add(key, value)) await writeBlock();
+      }
+      if (!packer.isEmpty) await writeBlock();
+      await source.close();
+      const head = headOf(packer.checksum, source.mark, await describeLevelFiles(directory, goOn));
+      await awaitPool(file.write(head, 0, head.length, 0));
+    });
+  } catch (error) {
+    await removeFlat(directory);
+    throw error;
+  }
+}
+
+/**
+ * Looks for a flat file. Call it before LevelDB is opened, and the result with LevelDB's mark. That returns undefined
+ * if the file is missing, unreadable or not sealed for this state.
+ */
+export async function findFlat(directory: string): Promise<(mark: StateMark) => FlatState | undefined> {
+  try {
+    const head = await withFile(join(directory, flatName), 'r', (file) => readNext(file, Buffer.alloc(headBytes)));
+    const checksum = head.readUInt32LE(magic.length);
+    const files = await describeLevelFiles(directory, () => undefined);
+    const flat: FlatState = {
+      checksum,
+      read: (add) => withFile(join(directory, flatName), 'r', (file) => readBlocks(file, checksum, add)),
+      remove: () => removeFlat(directory),
+    };
+    return (mark) => (head.equals(headOf(checksum, mark, files)) ? flat : undefined);
+  } catch {
+    // LevelDB has everything, and reports what is wrong with its own files.
+    return () => undefined;
+  }
+}
+
+/** Never fails: a file that stays is not valid any more. */
+export async function removeFlat(directory: string): Promise<void> {
+  await awaitPool(rm(join(directory, flatName), { force: true })).catch(() => undefined);
+}
+
+async function readBlocks(file: FileHandle, last: number, add: Parameters<FlatState['read']>[0]): Promise<void> {
+  let buffer = Buffer.allocUnsafeSlow(blockBytesMin * 2);
+  let checksum = 0;
+  // Each read also takes the head of the next block.
+  let head = (await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes))).subarray(headBytes);
+  while (head.length > 0) {
+    const [length, expected] = [head.readUInt32LE(0), head.readUInt32LE(4)];
+    if (length > blockBytesMax) throw new Error(`a block of ${length} bytes`);
+    if (length + blockHeadBytes > buffer.length) buffer = Buffer.allocUnsafeSlow(length + blockHeadBytes);
+    const bytes = await readNext(file, buffer.subarray(0, length + blockHeadBytes));
+    const records = bytes.subarray(0, length);
+    checksum = crc32(records, checksum);
+    if (records.length < length || checksum !== expected) throw new Error('a block does not match its checksum');
+    unpackRecords(records, add);
+    head = bytes.subarray(length);
+  }
+  if (checksum !== last) throw new Error('blocks are missing at the end');
+}
+
+function headOf(checksum: number, mark: StateMark, files: string): Buffer {
+  const head = Buffer.concat([magic], headBytes);
+  head.writeUInt32LE(checksum, magic.length);
+  const seal = createHash('sha256').update(head.subarray(0, sealAt)).update(encodeStateMark(mark)).update(files);
+  seal.digest().copy(head, sealAt);
+  return head;
+}
+
+/** Name, size and CRC-32 of each file. Damage while the member is stopped changes this text. */
+async function describeLevelFiles(directory: string, goOn: () => void): Promise<string> {
+  const names = (await awaitPool(readdir(directory))).filter((name) => levelFile.test(name));
+  const buffer = Buffer.allocUnsafeSlow(blockBytesMin * 4);
+  let text = '';
+  for (const name of names.toSorted()) {
+    goOn();
+    text += await withFile(join(directory, name), 'r', async (file) => {
+      let [size, checksum] = [0, 0];
+      for (let isMore = true; isMore; ) {
+        const bytes = await readNext(file, buffer);
+        size += bytes.length;
+        checksum = crc32(bytes, checksum);
+        isMore = bytes.length === buffer.length;
+      }
+      return `${name} ${size} ${checksum}\n`;
+    });
+  }
+  return text;
+}
+
+/** Returns the part of `into` that was filled: all of it, except at the end of the file. */
+async function readNext(file: FileHandle, into: Buffer): Promise<Buffer> {
+  let done = 0;
+  while (done < into.length) {
+    const { bytesRead } = await awaitPool(file.read(into, done, into.length - done, null));
+    if (bytesRead === 0) break;
+    done += bytesRead;
+  }
+  return into.subarray(0, done);
+}
+
+async function withFile<T>(path: string, flags: 'r' | 'w', work: (file: FileHandle) => Promise<T>): Promise<T> {
+  const file = await awaitPool(open(path, flags, 0o600));
+  try {
+    return await work(file);
+  } finally {
+    await awaitPool(file.close());
+  }
+}

@@ -1,0 +1,94 @@
+// Real members that stop with a flat file and start from it.
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import { SystemClock } from '../../src/base/system-clock.ts';
+import { RollcallClient } from '../../src/client/client.ts';
+import { flatName } from '../../src/storage/flat-file.ts';
+import { LevelStateStore } from '../../src/storage/level-state-store.ts';
+import { planMembers, ProcessCluster, waitFor } from '../kit/processes/process-cluster.ts';
+
+const instances = 600;
+const lostText = 'the stored state cannot be used';
+let directory: string;
+let cluster: ProcessCluster;
+
+afterEach(async () => {
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Starts members with a state that is large enough for a flat file. */
+async function startFilled(members: number): Promise<void> {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
+  cluster = new ProcessCluster({ directory, members: await planMembers(members) });
+  cluster.startAll();
+  await cluster.leader(60_000);
+  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 1 }];
+  const metadata = { filler: 'x'.repeat(8_000) };
+  for (let i = 0; i < instances; i += 50) {
+    const some = Array.from({ length: 50 }, (_, at) => ({ service: 'web', id: `web-${i + at}`, endpoints, metadata }));
+    await client.batchRegister({ instances: some, lifetime: { persistent: true } });
+  }
+  client.close();
+  await cluster.converged(60_000);
+}
+
+/** Stops a member, and returns the directory of its state. */
+async function stop(id: string): Promise<string> {
+  expect(await cluster.kill(id, 'SIGTERM')).toBe(0);
+  const states = join(cluster.dataDirectoryOf(id), 'state');
+  const name = readdirSync(states).find((one) => one.startsWith('data-'));
+  const path = join(states, must(name, 'state'));
+  expect(existsSync(join(path, flatName))).toBe(true);
+  return path;
+}
+
+/** Leaves what a member leaves whose LevelDB lost a record while it ran: a valid flat file that still has it. */
+async function loseRecord(path: string): Promise<void> {
+  const store = await LevelStateStore.open(path, new SystemClock());
+  const records: { key: string; value: Uint8Array }[] = [];
+  await must(store.flat, 'flat file').read((key, value) => void records.push({ key, value: Buffer.from(value) }));
+  await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.mark);
+  await store.closeWithFlat([{ prefix: 'c/', records: records.filter(({ key }) => key[0] === 'c') }], () => false);
+}
+
+function logOf(id: string): string {
+  return readFileSync(cluster.logFileOf(id), 'utf8');
+}
+
+async function expectWhole(): Promise<void> {
+  await cluster.whole(60_000);
+  for (const status of (await cluster.converged(60_000)).values()) expect(Number(status.instances)).toBe(instances);
+}
+
+it('a member loses nothing with a whole or a torn flat file, and repairs a store that had lost a record', async () => {
+  await startFilled(3);
+  for (const isTorn of [false, true]) {
+    const path = await stop('c');
+    if (isTorn) truncateSync(join(path, flatName), 5_000_000);
+    cluster.start('c');
+    await expectWhole();
+  }
+  expect(logOf('c')).not.toContain(lostText);
+  const damaged = await stop('c');
+  await loseRecord(damaged);
+  cluster.start('c');
+  await waitFor('another state', 60_000, async () => (existsSync(damaged) ? undefined : true));
+  await expectWhole();
+  expect(logOf('c')).toContain(lostText);
+}, 180_000);
+
+it('the only voter ends if its store had lost a record, and its next start repairs that from the log', async () => {
+  await startFilled(1);
+  await loseRecord(await stop('a'));
+  cluster.start('a');
+  await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
+  expect(cluster.logTail('a', 3)).toContain('has the hash');
+  cluster.start('a');
+  await expectWhole();
+  expect(logOf('a')).toContain(lostText);
+}, 180_000);
