@@ -43,7 +43,8 @@ interface BundleOptions {
   readonly plugins?: Plugin[];
   /** Packages that stay outside. */
   readonly installed?: readonly string[];
-  readonly minify?: boolean;
+  /** 'spaces' keeps the names, which stack traces show. */
+  readonly minify?: 'all' | 'spaces';
   /** `runProgram` runs it. */
   readonly isProgram?: boolean;
 }
@@ -52,7 +53,7 @@ interface BundleOptions {
 async function bundle(): Promise<readonly Metafile[]> {
   const bundleOf = async (
     names: readonly (keyof typeof programs)[],
-    { plugins = [], installed = [], minify = false, isProgram = true }: BundleOptions,
+    { plugins = [], installed = [], minify, isProgram = true }: BundleOptions,
   ): Promise<Metafile> => {
     const moduleUrl = "const moduleUrl = require('node:url').pathToFileURL(__filename).href;";
     const { metafile } = await build({
@@ -72,7 +73,9 @@ async function bundle(): Promise<readonly Metafile[]> {
       define: { 'import.meta.dirname': '__dirname', 'import.meta.url': 'moduleUrl' },
       banner: { js: isProgram ? `${programFrame.begin}${moduleUrl}` : moduleUrl },
       footer: { js: isProgram ? programFrame.end : '' },
-      minify,
+      minify: minify === 'all',
+      // Node prints the whole line of an uncaught error.
+      ...(minify === 'spaces' ? { minifyWhitespace: true, lineLimit: 200 } : {}),
       metafile: true,
       logLevel: 'warning',
     });
@@ -88,8 +91,9 @@ async function bundle(): Promise<readonly Metafile[]> {
   });
   return [
     // A command ends after a moment, of which reading a large file would be a part. Only `client.fetch` needs undici.
-    await bundleOf(['cli/main'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: true }),
-    await bundleOf(['cli/member', 'server/consensus-worker'], { plugins: [lateModules] }),
+    await bundleOf(['cli/main'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: 'all' }),
+    // V8 keeps the source of a program in memory.
+    await bundleOf(['cli/member', 'server/consensus-worker'], { plugins: [lateModules], minify: 'spaces' }),
     await bundleOf(['base/system-program'], { isProgram: false }),
     // A program that tests has loaded grpc-js already, with the client library.
     await bundleOf(['testkit/library'], { installed: ['@grpc/grpc-js', 'level'], isProgram: false }),

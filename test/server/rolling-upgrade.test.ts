@@ -16,7 +16,7 @@ const { readFileSync } = fs;
 fs.readFileSync = (path, ...options) => {
   const content = readFileSync(path, ...options);
   if (!String(path).endsWith('/dist/cli/member.cjs')) return content;
-  const newest = /(supportedLevels = \\{ min: firstLevel, max: )\\d+/;
+  const newest = /(supportedLevels\\s*=\\s*\\{\\s*min:\\s*firstLevel,\\s*max:\\s*)\\d+/;
   return Buffer.from(content.toString('latin1').replace(newest, '$11'), 'latin1');
 };
 `;
