@@ -78,7 +78,7 @@ export class SortedBlocks {
 
   /** Inserts behind all others. */
   append(item: number): void {
-    this.#block = Math.max(0, this.#blocks.length - 1);
+    this.#block = this.#blocks.length === 0 ? 0 : this.#blocks.length - 1;
     this.#at = this.#blocks[this.#block]?.count ?? 0;
     this.insert(item);
   }

@@ -1,4 +1,5 @@
-import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
@@ -119,7 +120,9 @@ describe('a store with a flat file', () => {
 
   async function flatAtOpen(path: string): Promise<Content | undefined> {
     const store = await LevelStateStore.open(path, clock);
-    return read(store.flat).finally(() => store.close());
+    const content = await read(store.flat);
+    await store.close();
+    return content;
   }
 
   it('takes held records from memory, and all others from LevelDB', () =>
@@ -149,17 +152,29 @@ describe('a store with a flat file', () => {
         await cp(path, copy, { recursive: true });
         expect((await findFlat(copy))(mark)).toBeDefined();
         await writeFile(join(copy, name), bytes.with(0, must(bytes[0], 'byte') ^ 1));
-        expect((await findFlat(copy))(mark), name).toBeUndefined();
+        expect((await findFlat(copy))(mark), `flip in ${name}`).toBeUndefined();
         flips += 1;
       }
       expect(flips).toBeGreaterThanOrEqual(4);
     }));
 
+  it('leaves no file and opens as before if the disk is full', ({ skip }) => {
+    skip(!existsSync('/dev/full'), 'needs /dev/full');
+    return withDirectory(async (path) => {
+      const store = await filled(path);
+      await symlink('/dev/full', join(path, flatName));
+      await expect(store.closeWithFlat([], never)).rejects.toMatchObject({ code: 'ENOSPC' });
+      await store.close();
+      expect(await readdir(path)).not.toContain(flatName);
+      expect(await flatAtOpen(path)).toBeUndefined();
+    });
+  });
+
   it('closes and opens as before if the file cannot be written', () =>
     withDirectory(async (path) => {
       const store = await filled(path);
       await mkdir(join(path, flatName));
-      await expect(store.closeWithFlat([], never)).rejects.toThrow();
+      await expect(store.closeWithFlat([], never)).rejects.toThrow('EISDIR');
       await store.close();
       expect(await flatAtOpen(path)).toBeUndefined();
     }));
