@@ -93,6 +93,7 @@ export function instanceText(name: InstanceName): string {
 /** Throws InvariantError where the key is none of those above. */
 export function parseKey(key: string): ParsedKey {
   if (key === metaKey) return { kind: 'meta' };
+  if (key[0] === 'f') return parsedHistoryKey(key);
   const rest = key.slice(2);
   switch (key.slice(0, 2)) {
     case 'b/':
@@ -106,13 +107,6 @@ export function parseKey(key: string): ParsedKey {
     }
     case 'e/':
       return { kind: 'request', sequence: parsedNumber(rest, key) };
-    case 'f/':
-      assert(rest[numberDigits] === '/', () => malformed(key));
-      return {
-        kind: 'history',
-        revision: parsedNumber(rest.slice(0, numberDigits), key),
-        index: parsedNumber(rest.slice(numberDigits + 1), key, indexDigits),
-      };
     case 'g/':
       return { kind: 'session', sessionId: parsedNumber(rest, key) };
     case 'h/':
@@ -184,9 +178,25 @@ function fixedNumber(value: number): string {
   return value.toString(16).padStart(numberDigits, '0');
 }
 
-function parsedNumber(text: string, key: string, digits: number = numberDigits): number {
-  let value = text.length === digits ? 0 : Number.NaN;
-  for (let at = 0; at < digits; at += 1) value = value * 16 + digitOf(text.charCodeAt(at));
+/** Cuts no parts from the key, since up to half of all records have such a key. */
+function parsedHistoryKey(key: string): ParsedKey {
+  const indexAt = 3 + numberDigits;
+  assert(key[1] === '/' && key[indexAt - 1] === '/' && key.length === indexAt + indexDigits, () => malformed(key));
+  return {
+    kind: 'history',
+    revision: numberAt(key, 2, numberDigits, key),
+    index: numberAt(key, indexAt, indexDigits, key),
+  };
+}
+
+function parsedNumber(text: string, key: string): number {
+  assert(text.length === numberDigits, () => malformed(key));
+  return numberAt(text, 0, numberDigits, key);
+}
+
+function numberAt(text: string, start: number, digits: number, key: string): number {
+  let value = 0;
+  for (let at = start; at < start + digits; at += 1) value = value * 16 + digitOf(text.charCodeAt(at));
   assert(Number.isSafeInteger(value), () => malformed(key));
   return value;
 }

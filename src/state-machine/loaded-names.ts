@@ -3,7 +3,6 @@ import { assert } from '../base/assert.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import type { ServiceName } from './interfaces.ts';
 import { isInstanceIdCode, isNamespace, isServiceName } from './names.ts';
-import { bytesHash } from './slot-cache.ts';
 
 const idBytesMax = 256;
 
@@ -15,10 +14,8 @@ export class LoadedNames {
   /** Reads a namespace and a service, each with its length. `record` is what the reader reads. */
   read(reader: WireReader, record: Uint8Array): ServiceName {
     const start = reader.offset;
-    skipSized(reader);
-    skipSized(reader);
+    const hash = hashSized(reader, hashSized(reader, 0));
     const length = reader.offset - start;
-    const hash = bytesHash(record, start, length);
     const known = this.#known.get(hash);
     if (known?.bytes.length === length && standsAt(known.bytes, record, start)) return known.name;
     const again = new WireReader(record, start);
@@ -51,6 +48,13 @@ function skipSized(reader: WireReader): number {
   let bits = 0;
   for (let left = reader.varint(); left > 0; left -= 1) bits |= reader.byte();
   return bits;
+}
+
+/** Continues a hash of 30 bits, which V8 keeps without a heap number. */
+function hashSized(reader: WireReader, before: number): number {
+  let hash = before;
+  for (let left = reader.varint(); left > 0; left -= 1) hash = ((hash << 5) - hash + reader.byte()) & 0x3fffffff;
+  return hash;
 }
 
 function standsAt(bytes: Uint8Array, record: Uint8Array, start: number): boolean {

@@ -35,7 +35,9 @@ describe('names in loaded records', () => {
   it('give each service its own name, and refuse a malformed one', () => {
     const names = new LoadedNames();
     const read = (record: Uint8Array): unknown => names.read(new WireReader(record), record);
-    for (const service of ['web', 'wec', 'web']) expect(read(sized('a', service))).toEqual({ namespace: 'a', service });
+    // The first two have the same hash.
+    for (const service of ['ao', 'c1', 'ao', 'web'])
+      expect(read(sized('a', service))).toEqual({ namespace: 'a', service });
     expect(() => read(sized('a', 'Web'))).toThrow(InvariantError);
     expect(() => read(sized('', 'web'))).toThrow(InvariantError);
   });
