@@ -106,6 +106,13 @@ describe('calls', () => {
     expect([peer.goAway, peer.of(reset, 1).length, peer.endOf(3)]).toEqual([undefined, 1, 'status 0']);
   });
 
+  it('hear which encodings the server takes only if theirs is another', async () => {
+    const peer = new WirePeer();
+    await peer.send(openOf(1, 'Unknown'), openOf(3, 'Echo', [['grpc-encoding', 'gzip']]));
+    const accepted = [1, 3].map((id) => peer.of(headers, id)[0]?.headers?.['grpc-accept-encoding']);
+    expect(accepted).toEqual([undefined, 'identity']);
+  });
+
   it('of another protocol get a text when their request has ended', async () => {
     const peer = new WirePeer();
     const block = encodeHeaders(Object.entries({ ':method': 'GET', ':scheme': 'http', ':path': '/' }));

@@ -13,8 +13,6 @@ const head = encodeHeaders([
   [':status', '200'],
   ['content-type', 'application/grpc+proto'],
 ]);
-/** Without it, clients compress their requests only if they are told to. */
-const acceptedEncoding = encodeHeaders([['grpc-accept-encoding', 'identity']]);
 const success = encodeHeaders([['grpc-status', '0']]);
 
 export function answerHeaders(metadata?: Metadata): Buffer {
@@ -29,7 +27,7 @@ export function answerTrailers({ code, details, metadata }: WireStatus, isAlone:
     ...(details === undefined ? [] : [['grpc-message', percentEncoded(details)] as const]),
     ...(metadata === undefined ? [] : fieldsOf(metadata)),
   ];
-  return Buffer.concat([...(isAlone ? [head, acceptedEncoding] : []), encodeHeaders(fields)]);
+  return isAlone ? Buffer.concat([head, encodeHeaders(fields)]) : encodeHeaders(fields);
 }
 
 function fieldsOf(metadata: Metadata): (readonly [string, string])[] {

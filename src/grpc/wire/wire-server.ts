@@ -24,6 +24,11 @@ const otherProtocolHeaders = encodeHeaders([
   ['content-type', 'text/plain; charset=utf-8'],
 ]);
 
+const compressionTrailers = Buffer.concat([
+  answerTrailers({ code: status.UNIMPLEMENTED, details: 'compressed requests are not taken' }, true),
+  encodeHeaders([['grpc-accept-encoding', 'identity']]),
+]);
+
 /** A server for gRPC on sockets, without the objects that Node's HTTP/2 makes for each stream. */
 export class WireServer implements Wire {
   readonly #clock: Clock;
@@ -87,7 +92,7 @@ export class WireServer implements Wire {
     if (refusal !== undefined) return refuse(stream, refusal);
     // A kilobyte could become a megabyte, and requests are small.
     if (encoding !== 'identity') {
-      return refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not taken' });
+      return stream.finish(compressionTrailers);
     }
     const method = this.#methods.get(path);
     if (method === undefined) {
