@@ -106,11 +106,16 @@ describe('calls', () => {
     expect([peer.goAway, peer.of(reset, 1).length, peer.endOf(3)]).toEqual([undefined, 1, 'status 0']);
   });
 
-  it('hear which encodings the server takes only if theirs is another', async () => {
+  it('have the date in their first headers, and a refusal names the encodings that the server takes', async () => {
     const peer = new WirePeer();
-    await peer.send(openOf(1, 'Unknown'), openOf(3, 'Echo', [['grpc-encoding', 'gzip']]));
-    const accepted = [1, 3].map((id) => peer.of(headers, id)[0]?.headers?.['grpc-accept-encoding']);
-    expect(accepted).toEqual([undefined, 'identity']);
+    await peer.send(echo(1), openOf(3, 'Echo', [['grpc-encoding', 'gzip']]));
+    const before = new Date(peer.clock.wallMs()).toUTCString();
+    await peer.pass(1_000);
+    await peer.send(echo(5));
+    const [first, refused, later] = [1, 3, 5].map((id) => peer.of(headers, id)[0]?.headers);
+    expect(first).toEqual({ ':status': '200', 'content-type': 'application/grpc+proto', date: before });
+    expect(refused).toMatchObject({ 'grpc-status': '12', 'grpc-accept-encoding': 'identity', date: before });
+    expect(later).toMatchObject({ date: new Date(peer.clock.wallMs()).toUTCString() });
   });
 
   it('of another protocol get a text when their request has ended', async () => {

@@ -1,5 +1,6 @@
 // The headers and trailers of gRPC's answers.
 import type { Metadata } from '@grpc/grpc-js';
+import type { Clock } from '../../base/clock.ts';
 import { encodeHeaders } from './hpack.ts';
 
 /** How a call ends. */
@@ -9,28 +10,48 @@ export interface WireStatus {
   readonly metadata?: Metadata | undefined;
 }
 
-const head = encodeHeaders([
+type Field = readonly [name: string, value: string];
+
+const headFields: readonly Field[] = [
   [':status', '200'],
   ['content-type', 'application/grpc+proto'],
-]);
+];
 const success = encodeHeaders([['grpc-status', '0']]);
 
-export function answerHeaders(metadata?: Metadata): Buffer {
-  return metadata === undefined ? head : Buffer.concat([head, encodeHeaders(fieldsOf(metadata))]);
+/** The first block of an answer ends with the date, as in Node's HTTP/2. Programs see it as metadata. */
+export class AnswerHeaders {
+  readonly #clock: Clock;
+  #second = Number.NaN;
+  #plain: Buffer = Buffer.alloc(0);
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  headers(metadata?: Metadata): Buffer {
+    if (metadata !== undefined) return this.#first(fieldsOf(metadata));
+    const second = Math.floor(this.#clock.wallMs() / 1_000);
+    if (second !== this.#second) [this.#second, this.#plain] = [second, this.#first([])];
+    return this.#plain;
+  }
+
+  /** @param isAlone No headers were sent before. */
+  trailers({ code, details, metadata }: WireStatus, isAlone: boolean): Buffer {
+    if (code === 0 && metadata === undefined && !isAlone) return success;
+    const fields = [
+      ['grpc-status', String(code)] as const,
+      ...(details === undefined ? [] : [['grpc-message', percentEncoded(details)] as const]),
+      ...(metadata === undefined ? [] : fieldsOf(metadata)),
+    ];
+    return isAlone ? this.#first(fields) : encodeHeaders(fields);
+  }
+
+  #first(fields: readonly Field[]): Buffer {
+    return encodeHeaders([...headFields, ...fields, ['date', new Date(this.#clock.wallMs()).toUTCString()]]);
+  }
 }
 
-/** @param isAlone No headers were sent before. */
-export function answerTrailers({ code, details, metadata }: WireStatus, isAlone: boolean): Buffer {
-  if (code === 0 && metadata === undefined && !isAlone) return success;
-  const fields = [
-    ['grpc-status', String(code)] as const,
-    ...(details === undefined ? [] : [['grpc-message', percentEncoded(details)] as const]),
-    ...(metadata === undefined ? [] : fieldsOf(metadata)),
-  ];
-  return isAlone ? Buffer.concat([head, encodeHeaders(fields)]) : encodeHeaders(fields);
-}
-
-function fieldsOf(metadata: Metadata): (readonly [string, string])[] {
+function fieldsOf(metadata: Metadata): Field[] {
   return Object.entries(metadata.toHttp2Headers()).flatMap(([name, values]) =>
     [values ?? []].flat().map((value) => [name, String(value)] as const),
   );

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { type Metadata, type ServiceDefinition, status } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../limits.ts';
-import { answerHeaders, answerTrailers, type WireStatus } from './answer-headers.ts';
+import type { AnswerHeaders, WireStatus } from './answer-headers.ts';
 import { errorCodes } from './frames.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Stream, StreamListener } from './stream.ts';
@@ -18,6 +18,7 @@ export interface WireMethod {
 /** What all calls of one connection share. */
 export interface CallOrigin {
   readonly limits: GrpcLimits;
+  readonly answers: AnswerHeaders;
   /** address:port */
   readonly peer: string;
   /** As `connectionIdOf` gives it. */
@@ -93,7 +94,7 @@ export class WireCall extends EventEmitter implements StreamListener {
   sendMetadata(metadata?: Metadata): void {
     if (this.#hasHeaders || this.#hasStatus) return;
     this.#hasHeaders = true;
-    this.#stream.sendHeaders(answerHeaders(metadata));
+    this.#stream.sendHeaders(this.#origin.answers.headers(metadata));
   }
 
   /** @returns False: wait for `drain`. */
@@ -211,7 +212,7 @@ export class WireCall extends EventEmitter implements StreamListener {
   #finish(end: WireStatus): void {
     if (this.#hasStatus) return;
     this.#hasStatus = true;
-    this.#stream.finish(answerTrailers(end, !this.#hasHeaders));
+    this.#stream.finish(this.#origin.answers.trailers(end, !this.#hasHeaders));
   }
 }
 

@@ -6,7 +6,7 @@ import type { StreamRefusal } from '../../transport/stream-guard.ts';
 import type { Wire, WireOptions } from '../client-wire.ts';
 import type { GrpcLimits } from '../limits.ts';
 import { otherProtocolText } from '../preface.ts';
-import { answerTrailers } from './answer-headers.ts';
+import { AnswerHeaders } from './answer-headers.ts';
 import { type CallOrigin, WireCall, type WireMethod } from './call.ts';
 import { WireConnection } from './wire-connection.ts';
 import { encodeHeaders } from './hpack.ts';
@@ -24,10 +24,7 @@ const otherProtocolHeaders = encodeHeaders([
   ['content-type', 'text/plain; charset=utf-8'],
 ]);
 
-const compressionTrailers = Buffer.concat([
-  answerTrailers({ code: status.UNIMPLEMENTED, details: 'compressed requests are not taken' }, true),
-  encodeHeaders([['grpc-accept-encoding', 'identity']]),
-]);
+const acceptedEncoding = encodeHeaders([['grpc-accept-encoding', 'identity']]);
 
 /** A server for gRPC on sockets, without the objects that Node's HTTP/2 makes for each stream. */
 export class WireServer implements Wire {
@@ -35,6 +32,7 @@ export class WireServer implements Wire {
   readonly #limits: GrpcLimits;
   readonly #refusal: WireOptions['refusal'];
   readonly #turn: Turn;
+  readonly #answers: AnswerHeaders;
   /** By path. */
   readonly #methods = new Map<string, WireMethod>();
   readonly #connections = new Set<WireConnection>();
@@ -45,6 +43,7 @@ export class WireServer implements Wire {
     this.#limits = limits;
     this.#refusal = refusal;
     this.#turn = new Turn(clock);
+    this.#answers = new AnswerHeaders(clock);
   }
 
   addService(service: ServiceDefinition, implementation: UntypedServiceImplementation): void {
@@ -58,7 +57,7 @@ export class WireServer implements Wire {
   accept(socket: WireSocket): void {
     const { remoteAddress, remotePort } = socket;
     const peer = remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
-    const origin = { limits: this.#limits, peer, connectionId: connectionIdOf(socket) };
+    const origin = { limits: this.#limits, answers: this.#answers, peer, connectionId: connectionIdOf(socket) };
     const connection: WireConnection = new WireConnection({
       socket,
       clock: this.#clock,
@@ -84,25 +83,25 @@ export class WireServer implements Wire {
   #open(stream: Stream, head: RequestHead | undefined, origin: CallOrigin): void {
     if (head === undefined) {
       const message = `the metadata has more than ${this.#limits.headerListBytesMax} bytes; send less`;
-      return refuse(stream, { code: status.RESOURCE_EXHAUSTED, message });
+      return this.#refuse(stream, { code: status.RESOURCE_EXHAUSTED, message });
     }
     if (!head.contentType.startsWith('application/grpc')) return answerOtherProtocol(stream);
     const { authorization, encoding = 'identity', path, timeout } = head;
     const refusal = this.#refusal(path, origin.connectionId, authorization !== undefined);
-    if (refusal !== undefined) return refuse(stream, refusal);
+    if (refusal !== undefined) return this.#refuse(stream, refusal);
     // A kilobyte could become a megabyte, and requests are small.
     if (encoding !== 'identity') {
-      return stream.finish(compressionTrailers);
+      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not taken' });
     }
     const method = this.#methods.get(path);
     if (method === undefined) {
       const message = `The server does not implement the method ${path.slice(0, shownUnitsMax)}`;
-      return refuse(stream, { code: status.UNIMPLEMENTED, message });
+      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message });
     }
     let deadlineMs = Infinity;
     if (timeout !== undefined) {
       if (!timeoutForm.test(timeout)) {
-        return refuse(stream, { code: status.INTERNAL, message: 'grpc-timeout is not 1 to 8 digits and a unit' });
+        return this.#refuse(stream, { code: status.INTERNAL, message: 'grpc-timeout is not 1 to 8 digits and a unit' });
       }
       const ms = Math.floor(Number.parseInt(timeout, 10) * (unitMs[timeout.slice(-1)] as number));
       deadlineMs = this.#clock.wallMs() + ms;
@@ -110,10 +109,10 @@ export class WireServer implements Wire {
     }
     stream.listener = new WireCall(stream, head, method, origin, deadlineMs);
   }
-}
 
-function refuse(stream: Stream, { code, message }: StreamRefusal): void {
-  stream.finish(answerTrailers({ code, details: message }, true));
+  #refuse(stream: Stream, { code, message }: StreamRefusal): void {
+    stream.finish(Buffer.concat([this.#answers.trailers({ code, details: message }, true), acceptedEncoding]));
+  }
 }
 
 /** After the request: curl and browsers take an earlier end for an error. */
