@@ -172,6 +172,7 @@ describe('rollcall drain', () => {
       if (method === 'drain') return v1.DrainResponse.encode({ header, instances: 1 });
       if (method === 'resolve') return v1.ResolveResponse.encode({ header, known: true, registered: 4, callable: 3 });
       if (method === 'undrain') return v1.UndrainResponse.encode({ header, existed: behind > 0 });
+      if (method === 'discover') return v1.DiscoverResponse.encode({ header });
       return v1.ListWatchersResponse.encode({ header, watchers: asked++ < behind ? [watcher] : [] });
     });
   }

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import { SystemClock } from '../../src/base/system-clock.ts';
 import { GatewayMetrics } from '../../src/gateway/gateway-metrics.ts';
+import { SyncMetrics } from '../../src/sync/sync-metrics.ts';
 import { readText } from '../kit/project/project.ts';
 import { devDocument, startDev } from './rollcall-process.ts';
 
@@ -9,16 +11,22 @@ function metricsIn(path: string): string[] {
   return named.map((name) => name.replace(/_bucket$/, ''));
 }
 
-it('the manual names each metric of members and gateways; alerts and dashboards use only these', async () => {
+function servedIn(text: string): (string | undefined)[] {
+  return [...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name);
+}
+
+it('the manual names each metric of members, gateways and syncs; alerts and dashboards use only these', async () => {
   const { process: dev } = await startDev();
   try {
     const { http, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { http: string; web: string };
     const pages = await Promise.all([fetch(`http://${http}/metrics`), fetch(`http://${web}/metrics/services`)]);
     const metrics = (await Promise.all(pages.map((page) => page.text()))).join('');
     const ofGateway = await new GatewayMetrics(new Map()).text();
-    const served = [...(metrics + ofGateway).matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name);
+    const served = servedIn(metrics + ofGateway);
     expect(served.length).toBeGreaterThan(50);
     expect(new Set(metricsIn('docs/operating/metrics.md'))).toEqual(new Set(served));
+    const ofSync = servedIn(await new SyncMetrics(new SystemClock()).text([]));
+    expect(new Set(metricsIn('docs/sync.md'))).toEqual(new Set(ofSync));
     for (const [file, namedMin] of [
       ['alerts.yaml', 20],
       ['grafana.json', 15],
@@ -26,7 +34,7 @@ it('the manual names each metric of members and gateways; alerts and dashboards 
     ] as const) {
       const named = metricsIn(`cluster-configs/${file}`);
       expect(named.length).toBeGreaterThanOrEqual(namedMin);
-      expect(named.filter((name) => !served.includes(name))).toEqual([]);
+      expect(named.filter((name) => !served.includes(name) && !ofSync.includes(name))).toEqual([]);
     }
   } finally {
     await dev.kill();

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { createClient } from 'node-zookeeper-client';
 import { expect, it, onTestFinished } from 'vitest';
@@ -87,6 +88,13 @@ it('ZooKeeper gives the nodes of Curator and Dubbo, each change, and a failure w
     const jars = [jar, '/usr/share/java/metrics-core.jar', '/usr/share/java/snappy-java.jar'].join(':');
     return ['-Xmx128m', '-cp', jars, 'org.apache.zookeeper.server.ZooKeeperServerMain', join(directory, 'zoo.cfg')];
   });
+  // Its port opens before it serves, and a client that comes in between may wait for ever.
+  const report = (): Promise<string> => {
+    const socket = connect(port, '127.0.0.1').setTimeout(2_000, () => socket.destroy());
+    socket.write('srvr');
+    return text(socket);
+  };
+  await expect.poll(report, { timeout: 60_000, interval: 200 }).toContain('Mode: standalone');
   const client = createClient(url);
   client.connect();
   await once(client, 'connected');
