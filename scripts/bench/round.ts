@@ -46,7 +46,7 @@ export const rateRows: readonly RateRow[] = [
 
 const catchUpMs = 120_000;
 
-/** The measurements of one new cluster. Whoever has made the cluster stops it. */
+/** Measures one new cluster. The caller must stop the cluster. */
 export class BenchRound {
   readonly #cluster: MeasuredCluster;
   readonly #options: RoundOptions;

@@ -2,9 +2,7 @@ import { apiBounds } from '../api/bounds.ts';
 
 const kib = 1024;
 
-/**
- * Limits what a client can make a member hold or do before a use case runs.
- */
+/** Limits what a client can make a member hold or do before a use case runs. */
 export interface GrpcLimits {
   /**
    * A request message. Above the limit of the API, so that a slightly larger request gets INVALID_FIELD; beyond this it

@@ -100,7 +100,7 @@ export class Differences {
     }
     for (const copy of copies) this.#service(copy.service).present.set(copy.id, copy);
     this.#copies = copies.length;
-    // What a target makes of an original may depend on what it has just read.
+    // Build all copies again: in Kubernetes they depend on the Services that the target has just read.
     for (const name of this.#services.keys()) this.#translate(name, false);
   }
 

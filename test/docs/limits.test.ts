@@ -164,8 +164,8 @@ const limits: readonly (readonly [string, string])[] = [
   ['silence of the leader before an election', `${time(election[0])} to ${time(election[1])}`],
   ['a call without a leader, until it fails', time(2 * election[1])],
   ['end of calls and watches when a member stops', time(set('stopGraceMs'))],
-  ['silence of a connection, until the member asks', time(grpcLimits.keepaliveTimeMs)],
-  ['answer to that question, until the connection is cut', time(grpcLimits.keepaliveTimeoutMs)],
+  ['time between two pings of a connection', time(grpcLimits.keepaliveTimeMs)],
+  ['answer to a ping, until the connection is cut', time(grpcLimits.keepaliveTimeoutMs)],
   ['connection without a call, until it is closed', time(grpcLimits.connectionIdleMs)],
   ['connection without a first HTTP/2 frame', time(grpcLimits.firstFrameTimeoutMs)],
 

@@ -160,7 +160,7 @@ export class FrameWriter {
     for (const listener of listeners) listener();
   }
 
-  /** Writes what it has, and nothing after that. */
+  /** Writes the buffered frames. Later frames are dropped. */
   close(): void {
     if (!this.#isClosed && this.#length > 0) this.#options.socket.write(this.#buffer.subarray(0, this.#length));
     this.#isClosed = true;

@@ -334,7 +334,7 @@ export class WireConnection {
     this.#output.putWord(this.#servesTo);
     this.#output.putWord(code);
     this.#output.put(detail);
-    // Whoever drains a connection ends it in time, and a late answer to a ping is not to cut its calls short.
+    // Stop pinging: a late answer must not cut the open calls. The drain has its own time limit.
     this.#awaitsPong = false;
     this.#timer?.cancel();
   }

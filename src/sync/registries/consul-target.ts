@@ -14,10 +14,10 @@ const nodeServices = z.object({ Services: maybeList(consulService) }).nullable()
 /** As Consul has them. */
 const metaBounds = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
 const weightMax = 65_535;
-/** Consul reads all services of a node for each change on it. Another number would lose the copies that are there. */
+/** Consul reads all services of a node for each change on it. Keep this number: it says where each copy is. */
 const nodesMax = 128;
 
-/** Copies in the catalog of Consul, on nodes of their own: an agent would remove what it has not registered. */
+/** Writes copies to separate nodes in Consul's catalog. On an agent's node, the agent would remove them. */
 export class ConsulTarget implements Target {
   readonly #remote: Remote;
   readonly #nodePrefix: string;

@@ -85,7 +85,7 @@ export class KubernetesTarget implements Target {
       metadata: { name: sliceName, labels, annotations: { [idAnnotation]: id } },
       addressType: `IPv${family}`,
       ports,
-      // Without `serving`: if nothing is ready, kube-proxy would call a drained instance.
+      // `serving` follows `ready`. Otherwise kube-proxy would call a drained instance if none is ready.
       endpoints: [{ addresses: [address], conditions: { ready: status === 'up' }, zone }],
     });
   }

@@ -11,7 +11,7 @@ import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 /** If the sync dies, there is a day to repair it, and nothing stays for ever. */
 const leaseMs = apiBounds.ttlMsMax;
 const readMsMax = 120_000;
-/** A third of what a request may have: the content is counted in units of UTF-16. */
+/** In units of UTF-16. A unit takes up to three bytes, and a request may have 1 MiB. */
 const batchUnitsMax = 256 * 1024;
 
 const takenText = 'another instance has its id, and is left as it is';
