@@ -247,9 +247,10 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await until(() => peer.closed, 'the connection is cut');
     expect(framesIn(peer.received).some(({ type }) => type === 6)).toBe(true);
   });
+});
 
-  it('has no age at which a connection ends', async () => {
-    harness = await Harness.start({}, 0, wire);
-    expect(Object.keys(serverOptions(grpcLimits)).filter((name) => name.includes('connection_age'))).toEqual([]);
-  });
+// For our own wire, wire.test.ts shows that a connection with an open stream stays.
+it('the server of grpc-js has no age at which a connection ends', async () => {
+  harness = await Harness.start({}, 0, 'grpc-js');
+  expect(Object.keys(serverOptions(grpcLimits)).filter((name) => name.includes('connection_age'))).toEqual([]);
 });

@@ -45,6 +45,21 @@ it('the name of a registry has at most 40 characters', () => {
   expect(() => configOf('kind: kubernetes', 'a'.repeat(41))).toThrow('is no name for a registry');
 });
 
+it('a file has 1 to 100 registries', () => {
+  const read = (count: number): unknown => {
+    const registries = Object.fromEntries(Array.from({ length: count }, (_, i) => [`r${i}`, { kind: 'kubernetes' }]));
+    return syncConfigOf(JSON.stringify({ registries }), 'sync.yaml', '/', {}).registries;
+  };
+  expect(read(100)).toHaveLength(100);
+  for (const count of [0, 101]) expect(() => read(count)).toThrow('name 1 to 100');
+});
+
+it('a list has at most 10,000 services', () => {
+  const listing = (count: number): string => `kind: kubernetes, import: [${'a,'.repeat(count)}]`;
+  expect(configOf(listing(10_000)).registries[0]?.import).toHaveLength(10_000);
+  expect(() => configOf(listing(10_001))).toThrow('has more than 10000 names');
+});
+
 it('a status that others have written gives nothing, or fields of the right types', () => {
   expect(['', 'null', '[]', '{"kind": 1}'].map((text) => statusIn('a', text))).toEqual([
     undefined,
