@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import grpc
 
-from members import ANSWER_SECONDS, PERMANENT, MemberFailed, Members, Refused, describe
+from members import ANSWER_SECONDS, PERMANENT, MemberFailed, Members, Refused, describe, send
 from rollcall.v1 import instance_pb2, registry_pb2, registry_pb2_grpc, traffic_pb2, traffic_pb2_grpc
 
 # A quiet watch is told so often that nothing has changed; without a word for longer, the member is given up.
@@ -107,7 +107,7 @@ class Watch:
             progress_interval_ms=PROGRESS_MS,
         )
         call = registry_pb2_grpc.RegistryStub(channel).Watch()
-        await call.write(registry_pb2.WatchRequest(create=create))
+        await send(call, registry_pb2.WatchRequest(create=create))
         # Events of a batch whose last part is not there yet. Where the stream breaks first, they come again.
         events: list[registry_pb2.WatchEvent] = []
         while True:
@@ -125,7 +125,7 @@ class Watch:
             yield self._apply(response, events)
             events = []
             ack = registry_pb2.WatchAck(watch_id=1, revision=self._revision)
-            await call.write(registry_pb2.WatchRequest(ack=ack))
+            await send(call, registry_pb2.WatchRequest(ack=ack))
 
     def _end(self, response: registry_pb2.WatchResponse) -> None:
         problem = f"{response.error_reason}: {response.error_message}"

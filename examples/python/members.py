@@ -111,6 +111,14 @@ class Members:
         await asyncio.sleep(pause * random.uniform(0.5, 1.0))
 
 
+async def send(call: grpc.aio.StreamStreamCall, request: object) -> None:
+    """Writes to a stream. Raises MemberFailed if it has ended a moment ago: the next stream then learns why."""
+    try:
+        await call.write(request)
+    except asyncio.InvalidStateError as error:
+        raise MemberFailed("the stream has ended") from error
+
+
 def reason_of(error: grpc.aio.AioRpcError) -> str:
     """The reason of docs/reference/errors.md; '' where a proxy or gRPC itself gave the error."""
     for key, value in error.trailing_metadata() or ():

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import grpc
 
-from members import ANSWER_SECONDS, PERMANENT, MemberFailed, Members, Refused, describe, reason_of
+from members import ANSWER_SECONDS, PERMANENT, MemberFailed, Members, Refused, describe, reason_of, send
 from rollcall.v1 import instance_pb2, registry_pb2, registry_pb2_grpc
 
 # After a ping that no leader confirmed, the next one comes sooner.
@@ -115,7 +115,7 @@ class Registration:
                 # In a cluster that was begun anew somebody else may have a session with this id.
                 cluster_id=self._cluster_id,
             )
-        await call.write(registry_pb2.SessionRequest(open=request))
+        await send(call, registry_pb2.SessionRequest(open=request))
         response = await asyncio.wait_for(call.read(), ANSWER_SECONDS)
         if response is grpc.aio.EOF or response.WhichOneof("response") != "opened":
             raise MemberFailed("the stream began without `opened`")
@@ -127,7 +127,7 @@ class Registration:
     async def _keep(self, call: grpc.aio.StreamStreamCall, stopped: asyncio.Future) -> None:
         """Writes, pings and listens. Returns once the session is closed; every other end is an exception."""
         if self._unanswered is not None:
-            await call.write(registry_pb2.SessionRequest(write=self._unanswered))
+            await send(call, registry_pb2.SessionRequest(write=self._unanswered))
         pings = Pings(self._ttl_ms / 3000)
         reading = asyncio.ensure_future(call.read())
         # When this stream is given up, once its end was asked for.
@@ -152,7 +152,7 @@ class Registration:
                     await call.done_writing()
                     closing = time.monotonic() + ANSWER_SECONDS
                 else:
-                    await call.write(registry_pb2.SessionRequest(ping=pings.next()))
+                    await send(call, registry_pb2.SessionRequest(ping=pings.next()))
         finally:
             reading.cancel()
 
