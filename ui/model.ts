@@ -1,4 +1,5 @@
 // What the member answers, as the page shows it.
+import type { Choosable } from '../src/base/choose-instances.ts';
 import { formatAge } from '../src/base/duration.ts';
 import { drainText } from '../src/cli/output/callable-text.ts';
 import { shownWord } from '../src/cli/output/shell-word.ts';
@@ -52,6 +53,7 @@ export interface InstanceJson {
     readonly failingSinceMs?: string;
     readonly drain?: DrainJson;
   };
+  readonly route?: { readonly percent?: number; readonly named?: boolean };
 }
 
 export interface Instance {
@@ -109,6 +111,16 @@ export function instanceOf(json: InstanceJson): Instance {
   const words = [id, address, version, zone, ...tags, ...pairs].join(' ').toLowerCase();
   const order = id.replace(/\d+/g, (digits) => digits.padStart(20, '0'));
   return { id, address, version, zone, isCallable, json, words, order };
+}
+
+/** What decides how many calls it gets. */
+export function choosableOf({ id, json, version, zone }: Instance): Choosable {
+  const { condition = {}, route, spec = {} } = json;
+  const failure = Number(wordOf(condition.failure, 'CHECK_FAILURE_') !== '');
+  const isUp = ['', 'up'].includes(wordOf(spec.status, 'INSTANCE_STATUS_'));
+  const mark = route && { percent: route.percent ?? 0, named: route.named ?? false };
+  const drained = !isUp || condition.drain !== undefined;
+  return { id, version, zone, weight: spec.weight ?? 100, status: 0, failure, drained, route: mark };
 }
 
 export function addressOf({ address = '', port = 0 }: EndpointJson): string {

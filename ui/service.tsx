@@ -6,6 +6,7 @@ import { InstanceView } from './instance.tsx';
 import { commandOf, countText, type ExplainJson, type Instance, reasonsOf } from './model.ts';
 import { Command, Filter, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
 import { linkTo } from './route.ts';
+import { RouteForm, RouteNote, useRoute } from './shares.tsx';
 
 interface ServiceProps {
   readonly namespace: string;
@@ -19,6 +20,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
   const live = useInstances(namespace, service);
   const { trouble, value: instances } = live;
   const explained = useCall<ExplainJson>('traffic/explain', { namespace, service, pageSize: 1 }, instances);
+  const route = useRoute({ namespace, service }, instances);
   const name = nameOf({ namespace, service });
   if (id !== undefined) {
     return (
@@ -48,6 +50,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
             {degraded && '; callers get those that only a failing check keeps out'}
           </p>
           <Drains names={{ namespace, service }} drains={drains} onDone={explained.again} />
+          <RouteNote policy={route.policy} instances={instances} />
           <div class="columns">
             <section aria-label="Instances">
               <Instances instances={instances} names={{ namespace, service }} />
@@ -56,6 +59,12 @@ export function Service({ id, namespace, service }: ServiceProps) {
               {instances.length > 0 && (
                 <DrainForm names={{ namespace, service }} instances={instances} onDone={explained.again} />
               )}
+              <RouteForm
+                names={{ namespace, service }}
+                policy={route.policy}
+                instances={instances}
+                onDone={route.again}
+              />
               <History names={{ namespace, service }} revision={instances} />
             </Terminal>
           </div>

@@ -37,6 +37,8 @@ listen:
   # Further host names by which clients call listen.web, such as ["registry.example.com"]. The member knows those in
   # initialMembers and in its certificate. Default: []
   webNames: []
+  # DNS over UDP and TCP, such as 127.0.0.1:7453: see dns below. Empty: none. Default: ""
+  dns: ""
   # What speaks HTTP/2 on listen.client: rollcall, or grpc-js, the slower server of version 0.1. Write grpc-js only if a
   # client has trouble, and report that. Default: rollcall
   wire: rollcall
@@ -96,6 +98,17 @@ checks:
   # The networks in which it connects to instances, such as ["10.0.0.0/8", "fd00::/8"]. An instance elsewhere counts as
   # working. Empty: any. Default: []
   networks: []
+
+# What listen.dns answers: see docs/dns.md.
+dns:
+  # The domains of the services, as in web.service.consul. Default: [rollcall, consul, cluster.local]
+  domains: [rollcall, consul, cluster.local]
+  # Only these networks get answers. Default: [127.0.0.0/8, "::1"]
+  networks: [127.0.0.0/8, "::1"]
+  # Of each of these networks. A query for a large service counts as several. 1 to 1000000. Default: 2000
+  queriesPerSecondMax: 2000
+  # How long resolvers may keep an answer. A drain waits for so long. 0 to 3600. Default: 5
+  ttlSeconds: 5
 
 # A log of changes and refused calls, as JSON lines.
 audit:

@@ -73,6 +73,8 @@ export const methodErrors: Readonly<Record<string, MethodErrors>> = {
   'Traffic.Explain': { reasons: read },
   'Traffic.Drain': { reasons: ['RIGHTS_CHANGED', 'MEMBER_BEHIND', ...write], note: repeatedDrain },
   'Traffic.Undrain': { reasons: ['RIGHTS_CHANGED', ...write], note: repeatedDrain },
+  'Traffic.SetPolicy': { reasons: ['RIGHTS_CHANGED', ...write], note: repeatedDrain },
+  'Traffic.ListPolicies': { reasons: read },
   'Traffic.ListWatchers': { reasons: ['NO_LEADER'], note: 'A member that does not answer is no error: it is named.' },
   'Traffic.ReportHealth': {
     reasons: ['UNKNOWN_INSTANCE', 'SUPERSEDED', 'NO_LEADER'],

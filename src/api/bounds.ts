@@ -109,6 +109,14 @@ export const apiBounds = {
   drainTtlMsMax: 31_536_000_000,
   /** Of a cluster: each change of an instance looks through those of its service. */
   drainsMax: 1_000,
+  /** Of a cluster, of all kinds together: one answer lists them. */
+  policiesMax: 1_000,
+  policyHistoryMax: 100,
+  routeReviewMsMin: 1_000,
+  routeReviewMsMax: 31_536_000_000,
+  routeReviewMsDefault: 604_800_000,
+  /** Of a secret, or a name in a certificate. */
+  tlsNameBytesMax: 256,
 
   /** Concurrent reads of a member; more are refused with OVERLOADED. For writes and renewals see Admission. */
   callsInFlightMax: 2_048,

@@ -1,16 +1,20 @@
 import { type Choosable, copyLasting, idHashOf } from '../base/choose-instances.ts';
 import { syncKey } from '../base/copy-marks.ts';
 import { WireReader } from '../base/wire-reader.ts';
-import { metaOf, placeOf, specOf, statusOf, storedConditionOf } from '../state-machine/view-codec.ts';
+import { metaOf, placeOf, routeMarkOf, specOf, statusOf, storedConditionOf } from '../state-machine/view-codec.ts';
 import type { ResolvedEndpoint } from './traffic-types.ts';
 
 /** An instance of the state, decoded as far as it takes to choose and to call it. */
-export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port'> {}
+export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port' | 'version'> {
+  readonly incarnation: number;
+}
 
 /** The endpoint that a caller asks for; '': any. */
 export interface WantedEndpoint {
   readonly endpoint: string;
   readonly protocol: string;
+  /** Protocols, the best first. An instance with none of them is called at its first endpoint. Default: none. */
+  readonly prefer?: readonly string[];
   /** Also instances without a port, for callers that only read addresses. Default: false. */
   readonly maybePortless?: boolean;
 }
@@ -35,8 +39,9 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   while (reader.next()) {
     if (reader.field === consulField) isLasting = true;
     if (reader.field === 3) id = reader.string();
-    else if (reader.field === 4 && endpoint === undefined) endpoint = readEndpoint(reader.message(), wanted);
-    else if (reader.field === 6) weight = reader.uint();
+    else if (reader.field === 4 && (endpoint === undefined || wanted.prefer !== undefined)) {
+      endpoint = preferred(endpoint, readEndpoint(reader.message(), wanted), wanted);
+    } else if (reader.field === 6) weight = reader.uint();
     else if (reader.field === metadataField) isCopy = marksCopy(reader.bytes()) || isCopy;
     else reader.skip();
   }
@@ -45,9 +50,20 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   const condition = storedConditionOf(view);
   const failure = condition?.failure ?? 0;
   const drained = condition?.drain !== undefined;
-  const lasting = isCopy ? copyLasting : isLasting ? metaOf(view).incarnation : undefined;
+  const { incarnation } = metaOf(view);
+  const lasting = isCopy ? copyLasting : isLasting ? incarnation : undefined;
   const own = { id, idHash: idHashOf(id), weight, version, zone, status: statusOf(spec), lasting };
-  return { ...own, failure, drained, ...endpoint };
+  return { ...own, incarnation, failure, drained, route: routeMarkOf(view), ...endpoint };
+}
+
+function preferred(
+  first: Endpoint | undefined,
+  later: Endpoint | undefined,
+  { prefer = [] }: WantedEndpoint,
+): Endpoint | undefined {
+  if (first === undefined || later === undefined) return first ?? later;
+  const best = prefer.find((protocol) => protocol === first.protocol || protocol === later.protocol);
+  return best === undefined || best === first.protocol ? first : later;
 }
 
 function marksCopy(entry: Uint8Array): boolean {

@@ -1,42 +1,50 @@
-import { peerMessage } from '../base/peer-message.ts';
-import { fields, listOf, text, varint } from '../base/record-shape.ts';
+import { levelAllows } from '../base/feature-levels.ts';
+import { type PeerMessage, peerMessage } from '../base/peer-message.ts';
+import { fields, flag, listOf, type Shape, text, varint } from '../base/record-shape.ts';
 import type { Replica } from '../replica/types.ts';
-import type { WatchProgress } from '../watch/types.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
 import { apiBounds } from './bounds.ts';
 import { askAll } from './ask-all.ts';
-import type { ListWatchersAnswer, ListWatchersRequest } from './traffic-types.ts';
+import type { ListWatchersAnswer, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 
 /** The rest of `pageBytesMax` is for the header, and the members that are silent. */
 const watchersBytesMax = apiBounds.pageBytesMax - 16 * 1024;
 /** Of one watcher, the numbers and lengths. */
 const watcherHeadBytesMax = 32;
 
-/** The question `watchers` of one member to another: how far have the watches of a service there come? */
-const messages = {
-  question: peerMessage(
-    'question for watchers',
-    fields<ListWatchersRequest>({ namespace: text, service: text, behindRevision: varint }),
-  ),
-  answer: peerMessage(
-    'watchers',
-    listOf(
-      fields<WatchProgress>({ identity: text, origin: text, acknowledgedRevision: varint }),
-      apiBounds.watchersPerMemberMax,
-    ),
-  ),
-};
+const question = peerMessage(
+  'question for watchers',
+  fields<ListWatchersRequest>({ namespace: text, service: text, behindRevision: varint }),
+);
+const progress = { identity: text, origin: text, acknowledgedRevision: varint };
+const unsaid: Shape<boolean> = { write: () => undefined, read: () => false };
 
-/** Answers what other members ask about the watches of this one. */
-export function answerForWatchers(replica: Replica, hub: WatchHub): void {
-  replica.onQuestion('watchers', async (_from, bytes) => {
-    const { behindRevision, namespace, service } = messages.question.decode(bytes);
-    const watchers = [...hub.progressOf(namespace, service)]
-      .filter(({ acknowledgedRevision: revision }) => behindRevision === 0 || revision < behindRevision)
-      // If there are too many, those that lag matter most.
-      .sort((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
-    return messages.answer.encode(watchers.slice(0, apiBounds.watchersPerMemberMax));
-  });
+/** One member asks another how far the watches of a service have come there. Older members know no routes. */
+const messages = {
+  watchers: messagesWith(unsaid),
+  'route-watchers': messagesWith(flag),
+} as const;
+
+function messagesWith(obeysRoutes: Shape<boolean>): {
+  question: typeof question;
+  answer: PeerMessage<readonly Watcher[]>;
+} {
+  const watcher = fields<Watcher>({ ...progress, obeysRoutes });
+  return { question, answer: peerMessage('watchers', listOf(watcher, apiBounds.watchersPerMemberMax)) };
+}
+
+/** Answers what other members ask about the watchers of this one. */
+export function answerForWatchers(replica: Replica, sources: readonly WatcherSource[]): void {
+  for (const topic of ['watchers', 'route-watchers'] as const) {
+    replica.onQuestion(topic, async (_from, bytes) => {
+      const { behindRevision, namespace, service } = question.decode(bytes);
+      const watchers = sources
+        .flatMap((source) => [...source.progressOf(namespace, service)])
+        .filter(({ acknowledgedRevision: revision }) => behindRevision === 0 || revision < behindRevision)
+        // If there are too many, those that lag matter most.
+        .sort((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
+      return messages[topic].answer.encode(watchers.slice(0, apiBounds.watchersPerMemberMax));
+    });
+  }
 }
 
 /** Asks all members for the watches that cover a service. */
@@ -44,7 +52,8 @@ export async function listWatchers(
   replica: Replica,
   request: ListWatchersRequest,
 ): Promise<Omit<ListWatchersAnswer, 'header'>> {
-  const answers = await askAll(replica, 'watchers', messages, request);
+  const topic = levelAllows(replica.state.featureLevel, 'policies') ? 'route-watchers' : 'watchers';
+  const answers = await askAll(replica, topic, messages[topic], request);
   const watchers = answers.flatMap(({ member, answer = [] }) => answer.map((watcher) => ({ member, ...watcher })));
   return {
     watchers: fittingPage(watchers),

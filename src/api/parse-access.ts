@@ -17,7 +17,7 @@ import type { CreateTokenRequest, NamedRole, RevokeTokenRequest, WhoAmIRequest }
 // MALFORMED_MESSAGE and nothing else, whatever the bytes are.
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9._@-]{0,63}$/;
-const identityPattern = /^(?:anonymous|(?:cert|token):[!-~]+|jwt:[!-~]+:[!-~]+)$/;
+const identityPattern = /^(?:anonymous|dns|(?:cert|token):[!-~]+|jwt:[!-~]+:[!-~]+)$/;
 const identityBytesMax = 256;
 const tokenTtlMsMax = 10 * 365 * 86_400_000;
 
@@ -85,7 +85,7 @@ function checkIdentity(field: string, identity: string): void {
   checkPresent(field, identity);
   checkBytesMax(field, identity, identityBytesMax);
   if (identityPattern.test(identity)) return;
-  const allowed = 'cert:NAME, token:NAME, jwt:ISSUER:SUBJECT or anonymous';
+  const allowed = 'cert:NAME, token:NAME, jwt:ISSUER:SUBJECT, anonymous or dns';
   throw invalidField(field, `is ${quoted(identity)}, must be ${allowed}`);
 }
 

@@ -143,6 +143,7 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
     clusterId: values.cluster_id,
     consistency: consistencyOf(values.consistency),
     once: values.once,
+    ...(values.obeys_routes && { obeysRoutes: true }),
     progressIntervalMs,
   };
 }

@@ -1,6 +1,7 @@
 import { requestTables, Verb } from '../gen/request-tables.ts';
 import { accessBounds } from '../state-machine/access-table.ts';
 import { configBounds } from '../state-machine/config-table.ts';
+import { policyBounds } from '../state-machine/policy-table.ts';
 import { apiBounds } from './bounds.ts';
 
 const { filterEndpointsMax } = apiBounds;
@@ -34,7 +35,9 @@ export const tables = requestTables({
   KeepAliveRequest: { lease_ids: apiBounds.leaseIdsMax },
   MetadataCondition: { values: apiBounds.filterValuesMax },
   Role: { rules: accessBounds.rulesMax, identities: accessBounds.identitiesMax },
+  Route: { shares: policyBounds.sharesMax },
   Rule: { verbs: Verb.length },
+  ServiceTls: { names: policyBounds.tlsNamesMax },
   SessionWrite: { operations: apiBounds.sessionOperationsMax },
   TxnConfigRequest: { compare: operationsMax, then: operationsMax, otherwise: operationsMax },
 });

@@ -1,4 +1,4 @@
-import { type CallableSet, callableSet } from '../base/choose-instances.ts';
+import { type CallableSet, callableSet, isCallable } from '../base/choose-instances.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { apiBounds } from './bounds.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
@@ -10,6 +10,8 @@ export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'>
 /** Those instances, ready to choose from. */
 export interface ServiceSet {
   readonly set: CallableSet<Candidate>;
+  /** Also those that cannot be called. */
+  readonly all: readonly Candidate[];
   readonly registered: number;
   readonly callable: number;
   /** Of the last change of the service. Equal on all members, and never lower than before. */
@@ -52,7 +54,7 @@ export class ServiceSets {
     const [summary] = state.services(namespace, service, '', 1).services;
     if (known !== undefined) this.#forget(key, known);
     if (summary?.service !== service) {
-      return { set: none, registered: 0, callable: 0, revision: leftAt(state, namespace, service) };
+      return { set: none, all: [], registered: 0, callable: 0, revision: leftAt(state, namespace, service) };
     }
     const revision = summary.modifyRevision;
     const isCurrent = known !== undefined && revision <= known.readTo;
@@ -79,8 +81,9 @@ export class ServiceSets {
   }
 }
 
-export function keyOf({ endpoint, matcher, maybePortless = false, namespace, protocol, service }: SetQuery): string {
-  return `${namespace}/${service} ${endpoint} ${protocol} ${maybePortless} ${matcher.key}`;
+export function keyOf(query: SetQuery): string {
+  const { endpoint, matcher, maybePortless = false, namespace, prefer, protocol, service } = query;
+  return `${namespace}/${service} ${endpoint} ${protocol} ${prefer?.join() ?? ''} ${maybePortless} ${matcher.key}`;
 }
 
 /** When a service without instances has lost its last one. If that is forgotten, it was not after the history began. */
@@ -124,6 +127,6 @@ function wantedOf(view: Uint8Array, query: SetQuery): Candidate | undefined {
 function setOf(byId: Candidates, revision: number, readTo: number): KnownSet {
   const all = [...byId.values()];
   const set = callableSet(all);
-  const callable = set.degraded ? 0 : set.instances.length;
-  return { set, registered: all.length, callable, revision, readTo, byId };
+  const callable = set.degraded ? set.instances.filter(isCallable).length : set.instances.length;
+  return { set, all, registered: all.length, callable, revision, readTo, byId };
 }

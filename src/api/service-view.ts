@@ -68,6 +68,11 @@ export class ServiceView {
     return this.of(question, caller);
   }
 
+  /** Calls the reader after each change of the answer, for a caller whose right was checked. Returns how to end that. */
+  follow(question: ServiceQuestion, reader: () => void): () => void {
+    return this.#follow(question, this.read(question), reader);
+  }
+
   #follow(question: ServiceQuestion, answer: ServiceSet, reader: (answer: ServiceSet) => void): () => void {
     const { namespace, service } = question;
     const services = entryOf(this.#followed, namespace, () => new Map<string, Map<string, Followed>>());
@@ -76,7 +81,7 @@ export class ServiceView {
     const followed = entryOf(questions, key, () => ({ question, readers: new Set(), answer }));
     followed.readers.add(reader);
     return () => {
-      followed.readers.delete(reader);
+      if (!followed.readers.delete(reader)) return;
       if (followed.readers.size === 0) questions.delete(key);
       if (questions.size === 0) services.delete(service);
       if (services.size === 0) this.#followed.delete(namespace);

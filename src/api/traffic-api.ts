@@ -7,7 +7,6 @@ import type { ChecksReport, HealthReport, HealthReports } from '../health/types.
 import type { Replica } from '../replica/types.ts';
 import { drainsOf, drainTableName } from '../state-machine/drain-table.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
 import type { Admission } from './admission.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
@@ -16,25 +15,31 @@ import { answerForExplanations, explainInstances } from './explain.ts';
 import { needFeature } from './caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from './fresh-state.ts';
 import { answerForWatchers, listWatchers } from './list-watchers.ts';
+import { changePolicy, readPolicies } from './policies.ts';
 import type { ServiceView } from './service-view.ts';
 import type {
   DrainAnswer,
   DrainRequest,
   ExplainAnswer,
   ExplainRequest,
+  ListPoliciesAnswer,
+  ListPoliciesRequest,
   ListWatchersAnswer,
   ListWatchersRequest,
   ResolveAnswer,
   ResolveRequest,
+  SetPolicyAnswer,
+  SetPolicyRequest,
   TrafficApi,
   UndrainAnswer,
   UndrainRequest,
+  WatcherSource,
 } from './traffic-types.ts';
 import type { Caller } from './types.ts';
 
 export interface TrafficApiOptions {
   readonly replica: Replica;
-  readonly hub: WatchHub;
+  readonly hub: WatcherSource;
   readonly view: ServiceView;
   readonly admission: Admission;
   readonly random: Random;
@@ -52,12 +57,19 @@ const linearizable: Freshness = { consistency: 'linearizable', minRevision: 0 };
 /** Says which instances can be called, and lets operators change that. */
 export class ReplicatedTrafficApi implements TrafficApi {
   readonly #options: TrafficApiOptions;
+  readonly #watchers: WatcherSource[];
 
   constructor(options: TrafficApiOptions) {
     const { checks, hub, replica } = options;
     this.#options = options;
-    answerForWatchers(replica, hub);
+    this.#watchers = [hub];
+    answerForWatchers(replica, this.#watchers);
     answerForExplanations(replica, checks);
+  }
+
+  /** Drains wait for the clients of this front end too. */
+  addWatchers(source: WatcherSource): void {
+    this.#watchers.push(source);
   }
 
   resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer> {
@@ -118,6 +130,22 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+    const { admission, replica } = this.#options;
+    return admission.run('write', caller, async () => {
+      const { existed, revision } = await changePolicy(this.#options, request, caller);
+      return { header: writeHeader(replica, revision), existed };
+    });
+  }
+
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer> {
+    const { access, replica } = this.#options;
+    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    return this.#read('ListPolicies', request, request, caller, () => {
+      return { header: readHeader(replica, request.consistency), policies: readPolicies(replica.state, request, sees) };
+    });
+  }
+
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer> {
     const { replica } = this.#options;
     return this.#read('ListWatchers', request, linearizable, caller, async () => {
@@ -145,7 +173,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, freshness);
-      access?.check(method, caller, () => [serviceTarget(service)]);
+      access?.check(method, caller, () => (service.service === '' ? [] : [serviceTarget(service)]));
       return read();
     });
   }

@@ -2,6 +2,7 @@ import type { ViewMatcher } from '../filter/types.ts';
 import type { HealthReport, CheckReport } from '../health/types.ts';
 import type { Drain, DrainSelector } from '../state-machine/condition-codec.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
+import type { Policy, PolicyRecord } from '../state-machine/policy-table.ts';
 import type { Freshness } from './fresh-state.ts';
 import type { Caller, Header } from './types.ts';
 
@@ -34,7 +35,7 @@ export interface ResolvedEndpoint {
 export interface ResolveAnswer {
   readonly header: Header;
   readonly endpoints: readonly ResolvedEndpoint[];
-  /** No instance is callable: these are the ones that only a failing check keeps out. */
+  /** It has instances that only a failing check keeps out. */
   readonly degraded: boolean;
   readonly known: boolean;
   /** Instances that match the request. */
@@ -88,6 +89,24 @@ export interface UndrainAnswer {
   readonly existed: boolean;
 }
 
+export interface SetPolicyRequest extends ServiceName {
+  /** An empty one removes the policy of its kind. */
+  readonly policy: Policy;
+  readonly reason: string;
+}
+
+export type SetPolicyAnswer = UndrainAnswer;
+
+/** The service '' stands for all services of all namespaces. */
+export interface ListPoliciesRequest extends ServiceName, Freshness {
+  readonly history: boolean;
+}
+
+export interface ListPoliciesAnswer {
+  readonly header: Header;
+  readonly policies: readonly PolicyRecord[];
+}
+
 export interface ListWatchersRequest extends ServiceName {
   /** Only watchers that have not acknowledged this revision; 0: all. */
   readonly behindRevision: number;
@@ -100,6 +119,12 @@ export interface Watcher {
   readonly origin: string;
   /** 0: it has acknowledged nothing. */
   readonly acknowledgedRevision: number;
+  readonly obeysRoutes: boolean;
+}
+
+/** A front end whose clients keep the instances of services. */
+export interface WatcherSource {
+  progressOf(namespace: string, service: string): Iterable<Watcher>;
 }
 
 export interface ListWatchersAnswer {
@@ -115,6 +140,8 @@ export interface TrafficApi {
   explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer>;
   drain(request: DrainRequest, caller: Caller): Promise<DrainAnswer>;
   undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer>;
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer>;
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
   /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number>;

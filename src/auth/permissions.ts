@@ -51,6 +51,9 @@ export const permissions = {
   Explain: { on: 'each', verb: 'read' },
   Drain: { on: 'each', verb: 'operate' },
   Undrain: { on: 'each', verb: 'operate' },
+  SetPolicy: { on: 'each', verb: 'operate' },
+  /** Without a service, it lists what the caller may read. */
+  ListPolicies: { on: 'each', verb: 'read' },
   ListWatchers: { on: 'each', verb: 'read' },
   ReportHealth: { on: 'each', verb: 'register' },
   Status: { on: 'some', verb: 'read' },

@@ -1,8 +1,9 @@
-import { assert } from './assert.ts';
+import { assert, must } from './assert.ts';
 import { mixed } from './random.ts';
+import { partAt, type Routed, type RoutePart, routeParts } from './route-parts.ts';
 
 /** What decides whether and how often an instance is called. */
-export interface Choosable {
+export interface Choosable extends Routed {
   /** Unique within the service. */
   readonly id: string;
   /** As the instance reports it; numbered as rollcall.v1.InstanceStatus. */
@@ -27,10 +28,10 @@ export interface Choosable {
 /** The instances of a service that can be called, ready for many choices. */
 export interface CallableSet<Instance extends Choosable> {
   readonly instances: readonly Instance[];
-  /** No instance is callable: these are the ones that only a failing check keeps out. */
+  /** The same, as their route divides the calls. */
+  readonly parts: readonly RoutePart<Instance>[];
+  /** It has instances that only a failing check keeps out, since too little else is left. */
   readonly degraded: boolean;
-  /** Hashes of the ids. */
-  readonly hashes: Int32Array;
   /** Ids of those that do not count, since another one stands for the same program. */
   readonly replaced: ReadonlySet<string>;
 }
@@ -63,18 +64,20 @@ function isOffered({ status, drained }: Choosable): boolean {
 
 /**
  * Which instances of a service can be called. Give it all of them: if none is callable, the result is those that only a
- * failing check keeps out, because a check that fails everywhere is more likely wrong than right. The result never has
- * an instance that its owner or an operator took out.
+ * failing check keeps out, because a check that fails everywhere is more likely wrong than right. The same holds for
+ * versions with more than half of the calls of a route. The result never has an instance that its owner or an operator
+ * took out.
  */
 export function callableSet<Instance extends Choosable>(all: readonly Instance[]): CallableSet<Instance> {
   const replaced = replacedIn(all);
   const offered = all.filter((instance) => isOffered(instance) && !replaced.has(instance.id));
   const working = offered.filter(isCallable);
-  const degraded = working.length === 0 && offered.length > 0;
-  const instances = degraded ? offered : working;
-  const hashes = new Int32Array(instances.length);
-  for (const [i, { id, idHash = idHashOf(id) }] of instances.entries()) hashes[i] = idHash;
-  return { instances, degraded, hashes, replaced };
+  const failing =
+    working.length === offered.length ? [] : routeParts(offered).filter(({ instances }) => !instances.some(isCallable));
+  // A small margin for rounding: exactly half is not more than half.
+  const degraded = failing.reduce((sum, { share }) => sum + share, 0) > 0.5 + 1e-9;
+  const instances = degraded ? [...working, ...failing.flatMap((part) => part.instances)] : working;
+  return { instances, parts: routeParts(instances), degraded, replaced };
 }
 
 const none: ReadonlySet<string> = new Set();
@@ -94,22 +97,54 @@ function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
 }
 
 /**
- * Chooses from a set: instances of the caller's zone first, then the others, and last those of weight 0. Within each of
+ * Chooses from a set. Under a route, each place of the result goes to a version first, as often as its share says.
+ * Versions without a share come last. Within a version, the order is that of `chooseFrom`.
+ */
+export function chooseInstances<Instance extends Choosable>(
+  { instances, parts }: Pick<CallableSet<Instance>, 'instances' | 'parts'>,
+  wish: Wish,
+): Instance[] {
+  if (parts.length < 2) return chooseFrom(instances, wish);
+  let left = parts.map(({ instances: own, share }) => ({ share, queue: chooseFrom(own, wish).reverse() }));
+  const chosen: Instance[] = [];
+  const seedHash = idHashOf(wish.seed);
+  while (chosen.length < wish.countMax && left.length > 0) {
+    const roll = (mixed(mixed(seedHash) + chosen.length) >>> 0) / wordRange;
+    chosen.push(must((partAt(left, roll) ?? left[0])?.queue.pop(), 'instance of a part'));
+    left = left.filter(({ queue }) => queue.length > 0);
+  }
+  return chosen;
+}
+
+/**
+ * The weights for the calls to `count` instances that `chooseFrom` has taken from these. A weight has counted in that
+ * choice, so it counts again only as far as the choice could not obey it: an instance is chosen once at most.
+ */
+export function subsetWeights(
+  from: readonly Pick<Choosable, 'weight'>[],
+  count: number,
+): (instance: Pick<Choosable, 'weight'>) => number {
+  const mean = count >= from.length ? 0 : from.reduce((sum, { weight }) => sum + weight, 0) / count;
+  return ({ weight }) => (weight === 0 ? 0 : Math.max(weight, mean));
+}
+
+/**
+ * Orders instances: those of the caller's zone first, then the others, and last those of weight 0. Within each of
  * these, the order is random, and an instance comes first the more often, the higher its weight.
  *
  * Each instance has a score of its own, so an instance that comes or goes does not move the others: with the same seed,
  * it replaces at most one of the first `countMax`.
  */
-export function chooseInstances<Instance extends Choosable>(
-  { instances, hashes }: CallableSet<Instance>,
+export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'weight' | 'zone'>>(
+  instances: readonly Instance[],
   { zone, seed, countMax }: Wish,
 ): Instance[] {
   const seedHash = idHashOf(seed);
   const scores = new Float64Array(instances.length);
   for (let i = 0; i < instances.length; i++) {
-    const { weight, zone: own } = instances[i] as Instance;
+    const { id, idHash = idHashOf(id), weight, zone: own } = instances[i] as Instance;
     // Two rounds: one alone would pair instances whose hashes differ by the same bits.
-    const word = mixed(mixed((hashes[i] as number) ^ seedHash) + seedHash) >>> 0;
+    const word = mixed(mixed(idHash ^ seedHash) + seedHash) >>> 0;
     // The smallest of exponentially distributed numbers belongs to an instance in proportion to its rate.
     const score = -Math.log((word + 0.5) / wordRange) / (weight || 1);
     const rank = (weight === 0 ? 2 : 0) + (zone !== '' && own === zone ? 0 : 1);

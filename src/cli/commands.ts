@@ -19,6 +19,8 @@ import { addDiscoverCommand, addServicesCommand } from './registry/read-commands
 import { addRegisterCommand } from './registry/register-command.ts';
 import { addResolveCommand } from './registry/resolve-command.ts';
 import { addRoleCommand } from './access/role-command.ts';
+import { addRouteCommand } from './registry/route-command.ts';
+import { addSecureCommand } from './registry/secure-command.ts';
 import { addRunCommand } from './run/run-command.ts';
 import { addServeCommand } from './serve/serve-command.ts';
 import { addSnapshotCommand } from './snapshot/snapshot-command.ts';
@@ -51,6 +53,8 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>
     resolve: addResolveCommand,
     explain: addExplainCommand,
     drain: addDrainCommand,
+    route: addRouteCommand,
+    secure: addSecureCommand,
     gateway: addGatewayCommand,
   },
   'Read:': {

@@ -49,6 +49,7 @@ import { ServiceResolver } from './resolve/service-resolver.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
+import { listPolicies, setPolicy } from './traffic/policies.ts';
 import * as traffic from './traffic/traffic.ts';
 import type * as types from './types.ts';
 import type { CallKind } from './calls/unary-calls.ts';
@@ -236,6 +237,16 @@ export class RollcallClient {
   /** Ends a drain. Resolves with `existed: false` if there was none. */
   async undrain(service: string, options: types.UndrainOptions): Promise<types.Undrained> {
     return traffic.undrain((...call) => this.#call(...call), service, options);
+  }
+
+  /** Sets or removes the route of a service, or the secrets for calls to it. */
+  async setPolicy(service: string, options: types.SetPolicyOptions): Promise<types.PolicySet> {
+    return setPolicy((...call) => this.#call(...call), service, options);
+  }
+
+  /** The policies of one service or of all, or the history of one service. */
+  async listPolicies(options: types.ListPoliciesOptions = {}): Promise<types.PoliciesListed> {
+    return listPolicies((...call) => this.#call(...call), options);
   }
 
   /** Who watches a service, and up to which revision each has acknowledged it. */

@@ -146,6 +146,7 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
     ...(spec?.consul ? { consul: spec.consul } : {}),
     callable: status === 'up' && condition?.failure === undefined && condition?.drain === undefined,
     ...(condition === undefined ? {} : { condition }),
+    ...(view?.route && { route: { percent: view.route.percent ?? 0, named: view.route.named ?? false } }),
     incarnation: meta?.incarnation ?? 0,
     createRevision: meta?.createRevision ?? 0,
     modifyRevision: meta?.modifyRevision ?? 0,

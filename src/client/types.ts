@@ -1,8 +1,10 @@
 import type { ClientError } from './client-error.ts';
+import type { RouteMark } from './traffic/policy-types.ts';
 import type { HealthCheck, InstanceCondition } from './traffic/traffic-types.ts';
 
 export type * from './admin/access-types.ts';
 export type * from './admin/cluster-types.ts';
+export type * from './traffic/policy-types.ts';
 export type * from './traffic/traffic-types.ts';
 
 /** What every method takes. */
@@ -97,6 +99,8 @@ export interface Instance {
   readonly callable: boolean;
   /** What the members and operators say of it. Absent: nothing speaks against a call. */
   readonly condition?: InstanceCondition;
+  /** Its part in the route of its service. Absent: the service has no route. */
+  readonly route?: RouteMark;
   /** The revision of its last registration. Pass it to update or deregister only this one. */
   readonly incarnation: number;
   readonly createRevision: number;
@@ -375,6 +379,8 @@ export interface WatchOptions extends CallOptions {
   readonly servicePrefix?: string | undefined;
   /** Only matching instances. If an instance stops matching, the watch reports `leaves`. */
   readonly filter?: InstanceFilter | undefined;
+  /** Say that you divide calls as `Instance.route` says: `rollcall route` names watchers that do not. */
+  readonly obeysRoutes?: boolean | undefined;
   /** Acknowledge what the reader has applied: every batch except the current one. Default true. */
   readonly acks?: boolean | undefined;
   /** Continue after this revision, the `to` of a batch of an earlier watch. Default 0: start with a snapshot. */
@@ -449,6 +455,8 @@ export interface WatchedSetOptions extends CallOptions {
   readonly service?: string | undefined;
   readonly servicePrefix?: string | undefined;
   readonly filter?: InstanceFilter | undefined;
+  /** As in WatchOptions. */
+  readonly obeysRoutes?: boolean | undefined;
   /** Applies to the first snapshot. Default `linearizable`. */
   readonly consistency?: Consistency | undefined;
   /** How often an unchanged set is confirmed, ms, at least 100; default 5,000. Normally `ageMs` stays below it. */

@@ -17,6 +17,8 @@ export interface CountsMax {
   readonly SessionWrite: { readonly operations: number };
   readonly MetadataCondition: { readonly values: number };
   readonly InstanceFilter: { readonly tags: number; readonly metadata: number; readonly zones: number; readonly regions: number; readonly statuses: number; readonly ids: number; readonly addresses: number; readonly ports: number; readonly protocols: number; readonly except: number };
+  readonly Route: { readonly shares: number };
+  readonly ServiceTls: { readonly names: number };
   readonly TxnConfigRequest: { readonly compare: number; readonly then: number; readonly otherwise: number };
   readonly Rule: { readonly verbs: number };
   readonly Role: { readonly rules: number; readonly identities: number };
@@ -357,6 +359,7 @@ export function requestTables(max: CountsMax) {
       service_prefix: { number: 8, type: 'string' },
       filter: { number: 9, type: 'message', table: InstanceFilter },
       cluster_id: { number: 10, type: 'string' },
+      obeys_routes: { number: 11, type: 'bool' },
     },
   } as const;
   const WatchCancel = {
@@ -433,6 +436,48 @@ export function requestTables(max: CountsMax) {
       service: { number: 2, type: 'string' },
       selector: { number: 3, type: 'message', table: DrainSelector },
       reason: { number: 4, type: 'string' },
+    },
+  } as const;
+  const VersionShare = {
+    name: 'VersionShare',
+    fields: {
+      version: { number: 1, type: 'string' },
+      percent: { number: 2, type: 'uint32' },
+    },
+  } as const;
+  const Route = {
+    name: 'Route',
+    fields: {
+      shares: { number: 1, type: 'messages', table: VersionShare, countMax: max.Route.shares },
+      review_after_ms: { number: 2, type: 'uint64' },
+    },
+  } as const;
+  const ServiceTls = {
+    name: 'ServiceTls',
+    fields: {
+      trust: { number: 1, type: 'string' },
+      certificate: { number: 2, type: 'string' },
+      names: { number: 3, type: 'strings', countMax: max.ServiceTls.names },
+    },
+  } as const;
+  const SetPolicyRequest = {
+    name: 'SetPolicyRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+      reason: { number: 3, type: 'string' },
+      route: { number: 4, type: 'message', table: Route },
+      tls: { number: 5, type: 'message', table: ServiceTls },
+    },
+  } as const;
+  const ListPoliciesRequest = {
+    name: 'ListPoliciesRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+      history: { number: 3, type: 'bool' },
+      consistency: { number: 4, type: 'enum', names: Consistency },
+      min_revision: { number: 5, type: 'uint64' },
     },
   } as const;
   const ListWatchersRequest = {
@@ -750,6 +795,11 @@ export function requestTables(max: CountsMax) {
     DrainSelector,
     DrainRequest,
     UndrainRequest,
+    VersionShare,
+    Route,
+    ServiceTls,
+    SetPolicyRequest,
+    ListPoliciesRequest,
     ListWatchersRequest,
     ReportHealthRequest,
     GetConfigRequest,

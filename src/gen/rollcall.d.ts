@@ -12521,6 +12521,9 @@ export namespace rollcall {
             /** WatchCreate clusterId. */
             clusterId: string;
 
+            /** WatchCreate obeysRoutes. */
+            obeysRoutes: boolean;
+
             /**
              * Creates a new WatchCreate instance using the specified properties.
              * @param [properties] Properties to set
@@ -12582,6 +12585,9 @@ export namespace rollcall {
 
                 /** WatchCreate clusterId */
                 clusterId?: (string|null);
+
+                /** WatchCreate obeysRoutes */
+                obeysRoutes?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -13700,6 +13706,9 @@ export namespace rollcall {
             /** InstanceView condition. */
             condition?: (rollcall.v1.InstanceCondition.$Properties|null);
 
+            /** InstanceView route. */
+            route?: (rollcall.v1.RouteMark.$Properties|null);
+
             /**
              * Creates a new InstanceView instance using the specified properties.
              * @param [properties] Properties to set
@@ -13741,12 +13750,86 @@ export namespace rollcall {
                 /** InstanceView condition */
                 condition?: (rollcall.v1.InstanceCondition.$Properties|null);
 
+                /** InstanceView route */
+                route?: (rollcall.v1.RouteMark.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of an InstanceView. */
             type $Shape = rollcall.v1.InstanceView.$Properties;
+        }
+
+        /**
+         * Properties of a RouteMark.
+         * @deprecated Use rollcall.v1.RouteMark.$Properties instead.
+         */
+        interface IRouteMark extends rollcall.v1.RouteMark.$Properties {
+        }
+
+        /** Represents a RouteMark. */
+        class RouteMark {
+
+            /**
+             * Constructs a new RouteMark.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RouteMark.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RouteMark percent. */
+            percent: number;
+
+            /** RouteMark named. */
+            named: boolean;
+
+            /**
+             * Creates a new RouteMark instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RouteMark instance
+             */
+            static create(properties: rollcall.v1.RouteMark.$Shape): rollcall.v1.RouteMark & rollcall.v1.RouteMark.$Shape;
+            static create(properties?: rollcall.v1.RouteMark.$Properties): rollcall.v1.RouteMark;
+
+            /**
+             * Encodes the specified RouteMark message. Does not implicitly {@link rollcall.v1.RouteMark.verify|verify} messages.
+             * @param message RouteMark message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RouteMark.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RouteMark message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RouteMark & rollcall.v1.RouteMark.$Shape} RouteMark
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RouteMark & rollcall.v1.RouteMark.$Shape;
+        }
+
+        namespace RouteMark {
+
+            /** Properties of a RouteMark. */
+            interface $Properties {
+
+                /** RouteMark percent */
+                percent?: (number|null);
+
+                /** RouteMark named */
+                named?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RouteMark. */
+            type $Shape = rollcall.v1.RouteMark.$Properties;
         }
 
         /** CheckFailure enum. */
@@ -15836,6 +15919,667 @@ export namespace rollcall {
         }
 
         /**
+         * Properties of a VersionShare.
+         * @deprecated Use rollcall.v1.VersionShare.$Properties instead.
+         */
+        interface IVersionShare extends rollcall.v1.VersionShare.$Properties {
+        }
+
+        /** Represents a VersionShare. */
+        class VersionShare {
+
+            /**
+             * Constructs a new VersionShare.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.VersionShare.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** VersionShare version. */
+            version: string;
+
+            /** VersionShare percent. */
+            percent: number;
+
+            /**
+             * Creates a new VersionShare instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns VersionShare instance
+             */
+            static create(properties: rollcall.v1.VersionShare.$Shape): rollcall.v1.VersionShare & rollcall.v1.VersionShare.$Shape;
+            static create(properties?: rollcall.v1.VersionShare.$Properties): rollcall.v1.VersionShare;
+
+            /**
+             * Encodes the specified VersionShare message. Does not implicitly {@link rollcall.v1.VersionShare.verify|verify} messages.
+             * @param message VersionShare message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.VersionShare.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a VersionShare message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.VersionShare & rollcall.v1.VersionShare.$Shape} VersionShare
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.VersionShare & rollcall.v1.VersionShare.$Shape;
+        }
+
+        namespace VersionShare {
+
+            /** Properties of a VersionShare. */
+            interface $Properties {
+
+                /** VersionShare version */
+                version?: (string|null);
+
+                /** VersionShare percent */
+                percent?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a VersionShare. */
+            type $Shape = rollcall.v1.VersionShare.$Properties;
+        }
+
+        /**
+         * Properties of a Route.
+         * @deprecated Use rollcall.v1.Route.$Properties instead.
+         */
+        interface IRoute extends rollcall.v1.Route.$Properties {
+        }
+
+        /** Represents a Route. */
+        class Route {
+
+            /**
+             * Constructs a new Route.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Route.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Route shares. */
+            shares: rollcall.v1.VersionShare.$Properties[];
+
+            /** Route reviewAfterMs. */
+            reviewAfterMs: number;
+
+            /**
+             * Creates a new Route instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Route instance
+             */
+            static create(properties: rollcall.v1.Route.$Shape): rollcall.v1.Route & rollcall.v1.Route.$Shape;
+            static create(properties?: rollcall.v1.Route.$Properties): rollcall.v1.Route;
+
+            /**
+             * Encodes the specified Route message. Does not implicitly {@link rollcall.v1.Route.verify|verify} messages.
+             * @param message Route message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Route.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Route message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Route & rollcall.v1.Route.$Shape} Route
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Route & rollcall.v1.Route.$Shape;
+        }
+
+        namespace Route {
+
+            /** Properties of a Route. */
+            interface $Properties {
+
+                /** Route shares */
+                shares?: (rollcall.v1.VersionShare.$Properties[]|null);
+
+                /** Route reviewAfterMs */
+                reviewAfterMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Route. */
+            type $Shape = rollcall.v1.Route.$Properties;
+        }
+
+        /**
+         * Properties of a ServiceTls.
+         * @deprecated Use rollcall.v1.ServiceTls.$Properties instead.
+         */
+        interface IServiceTls extends rollcall.v1.ServiceTls.$Properties {
+        }
+
+        /** Represents a ServiceTls. */
+        class ServiceTls {
+
+            /**
+             * Constructs a new ServiceTls.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ServiceTls.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ServiceTls trust. */
+            trust: string;
+
+            /** ServiceTls certificate. */
+            certificate: string;
+
+            /** ServiceTls names. */
+            names: string[];
+
+            /**
+             * Creates a new ServiceTls instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ServiceTls instance
+             */
+            static create(properties: rollcall.v1.ServiceTls.$Shape): rollcall.v1.ServiceTls & rollcall.v1.ServiceTls.$Shape;
+            static create(properties?: rollcall.v1.ServiceTls.$Properties): rollcall.v1.ServiceTls;
+
+            /**
+             * Encodes the specified ServiceTls message. Does not implicitly {@link rollcall.v1.ServiceTls.verify|verify} messages.
+             * @param message ServiceTls message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ServiceTls.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ServiceTls message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ServiceTls & rollcall.v1.ServiceTls.$Shape} ServiceTls
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ServiceTls & rollcall.v1.ServiceTls.$Shape;
+        }
+
+        namespace ServiceTls {
+
+            /** Properties of a ServiceTls. */
+            interface $Properties {
+
+                /** ServiceTls trust */
+                trust?: (string|null);
+
+                /** ServiceTls certificate */
+                certificate?: (string|null);
+
+                /** ServiceTls names */
+                names?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ServiceTls. */
+            type $Shape = rollcall.v1.ServiceTls.$Properties;
+        }
+
+        /**
+         * Properties of a SetPolicyRequest.
+         * @deprecated Use rollcall.v1.SetPolicyRequest.$Properties instead.
+         */
+        interface ISetPolicyRequest extends rollcall.v1.SetPolicyRequest.$Properties {
+        }
+
+        /** Represents a SetPolicyRequest. */
+        class SetPolicyRequest {
+
+            /**
+             * Constructs a new SetPolicyRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SetPolicyRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SetPolicyRequest namespace. */
+            namespace: string;
+
+            /** SetPolicyRequest service. */
+            service: string;
+
+            /** SetPolicyRequest reason. */
+            reason: string;
+
+            /** SetPolicyRequest route. */
+            route?: (rollcall.v1.Route.$Properties|null);
+
+            /** SetPolicyRequest tls. */
+            tls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+            /** SetPolicyRequest policy. */
+            policy?: ("route"|"tls");
+
+            /**
+             * Creates a new SetPolicyRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SetPolicyRequest instance
+             */
+            static create(properties: rollcall.v1.SetPolicyRequest.$Shape): rollcall.v1.SetPolicyRequest & rollcall.v1.SetPolicyRequest.$Shape;
+            static create(properties?: rollcall.v1.SetPolicyRequest.$Properties): rollcall.v1.SetPolicyRequest;
+
+            /**
+             * Encodes the specified SetPolicyRequest message. Does not implicitly {@link rollcall.v1.SetPolicyRequest.verify|verify} messages.
+             * @param message SetPolicyRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SetPolicyRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SetPolicyRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SetPolicyRequest & rollcall.v1.SetPolicyRequest.$Shape} SetPolicyRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SetPolicyRequest & rollcall.v1.SetPolicyRequest.$Shape;
+        }
+
+        namespace SetPolicyRequest {
+
+            /** Properties of a SetPolicyRequest. */
+            interface $Properties {
+
+                /** SetPolicyRequest namespace */
+                namespace?: (string|null);
+
+                /** SetPolicyRequest service */
+                service?: (string|null);
+
+                /** SetPolicyRequest reason */
+                reason?: (string|null);
+
+                /** SetPolicyRequest route */
+                route?: (rollcall.v1.Route.$Properties|null);
+
+                /** SetPolicyRequest tls */
+                tls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+                /** SetPolicyRequest policy */
+                policy?: ("route"|"tls");
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Narrowed shape of a SetPolicyRequest. */
+            type $Shape = {
+              namespace?: string|null;
+              service?: string|null;
+              reason?: string|null;
+              route?: rollcall.v1.Route.$Shape|null;
+              tls?: rollcall.v1.ServiceTls.$Shape|null;
+              $unknowns?: Uint8Array[];
+            } & (
+              ({ policy?: undefined; route?: null; tls?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape })
+            );
+        }
+
+        /**
+         * Properties of a SetPolicyResponse.
+         * @deprecated Use rollcall.v1.SetPolicyResponse.$Properties instead.
+         */
+        interface ISetPolicyResponse extends rollcall.v1.SetPolicyResponse.$Properties {
+        }
+
+        /** Represents a SetPolicyResponse. */
+        class SetPolicyResponse {
+
+            /**
+             * Constructs a new SetPolicyResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SetPolicyResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SetPolicyResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** SetPolicyResponse existed. */
+            existed: boolean;
+
+            /**
+             * Creates a new SetPolicyResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SetPolicyResponse instance
+             */
+            static create(properties: rollcall.v1.SetPolicyResponse.$Shape): rollcall.v1.SetPolicyResponse & rollcall.v1.SetPolicyResponse.$Shape;
+            static create(properties?: rollcall.v1.SetPolicyResponse.$Properties): rollcall.v1.SetPolicyResponse;
+
+            /**
+             * Encodes the specified SetPolicyResponse message. Does not implicitly {@link rollcall.v1.SetPolicyResponse.verify|verify} messages.
+             * @param message SetPolicyResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SetPolicyResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SetPolicyResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SetPolicyResponse & rollcall.v1.SetPolicyResponse.$Shape} SetPolicyResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SetPolicyResponse & rollcall.v1.SetPolicyResponse.$Shape;
+        }
+
+        namespace SetPolicyResponse {
+
+            /** Properties of a SetPolicyResponse. */
+            interface $Properties {
+
+                /** SetPolicyResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** SetPolicyResponse existed */
+                existed?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SetPolicyResponse. */
+            type $Shape = rollcall.v1.SetPolicyResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ListPoliciesRequest.
+         * @deprecated Use rollcall.v1.ListPoliciesRequest.$Properties instead.
+         */
+        interface IListPoliciesRequest extends rollcall.v1.ListPoliciesRequest.$Properties {
+        }
+
+        /** Represents a ListPoliciesRequest. */
+        class ListPoliciesRequest {
+
+            /**
+             * Constructs a new ListPoliciesRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListPoliciesRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListPoliciesRequest namespace. */
+            namespace: string;
+
+            /** ListPoliciesRequest service. */
+            service: string;
+
+            /** ListPoliciesRequest history. */
+            history: boolean;
+
+            /** ListPoliciesRequest consistency. */
+            consistency: rollcall.v1.Consistency;
+
+            /** ListPoliciesRequest minRevision. */
+            minRevision: number;
+
+            /**
+             * Creates a new ListPoliciesRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListPoliciesRequest instance
+             */
+            static create(properties: rollcall.v1.ListPoliciesRequest.$Shape): rollcall.v1.ListPoliciesRequest & rollcall.v1.ListPoliciesRequest.$Shape;
+            static create(properties?: rollcall.v1.ListPoliciesRequest.$Properties): rollcall.v1.ListPoliciesRequest;
+
+            /**
+             * Encodes the specified ListPoliciesRequest message. Does not implicitly {@link rollcall.v1.ListPoliciesRequest.verify|verify} messages.
+             * @param message ListPoliciesRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListPoliciesRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListPoliciesRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListPoliciesRequest & rollcall.v1.ListPoliciesRequest.$Shape} ListPoliciesRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListPoliciesRequest & rollcall.v1.ListPoliciesRequest.$Shape;
+        }
+
+        namespace ListPoliciesRequest {
+
+            /** Properties of a ListPoliciesRequest. */
+            interface $Properties {
+
+                /** ListPoliciesRequest namespace */
+                namespace?: (string|null);
+
+                /** ListPoliciesRequest service */
+                service?: (string|null);
+
+                /** ListPoliciesRequest history */
+                history?: (boolean|null);
+
+                /** ListPoliciesRequest consistency */
+                consistency?: (rollcall.v1.Consistency|null);
+
+                /** ListPoliciesRequest minRevision */
+                minRevision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListPoliciesRequest. */
+            type $Shape = rollcall.v1.ListPoliciesRequest.$Properties;
+        }
+
+        /**
+         * Properties of a TrafficPolicy.
+         * @deprecated Use rollcall.v1.TrafficPolicy.$Properties instead.
+         */
+        interface ITrafficPolicy extends rollcall.v1.TrafficPolicy.$Properties {
+        }
+
+        /** Represents a TrafficPolicy. */
+        class TrafficPolicy {
+
+            /**
+             * Constructs a new TrafficPolicy.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.TrafficPolicy.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** TrafficPolicy namespace. */
+            namespace: string;
+
+            /** TrafficPolicy service. */
+            service: string;
+
+            /** TrafficPolicy reason. */
+            reason: string;
+
+            /** TrafficPolicy route. */
+            route?: (rollcall.v1.Route.$Properties|null);
+
+            /** TrafficPolicy tls. */
+            tls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+            /** TrafficPolicy identity. */
+            identity: string;
+
+            /** TrafficPolicy timeMs. */
+            timeMs: number;
+
+            /** TrafficPolicy revision. */
+            revision: number;
+
+            /**
+             * Creates a new TrafficPolicy instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns TrafficPolicy instance
+             */
+            static create(properties: rollcall.v1.TrafficPolicy.$Shape): rollcall.v1.TrafficPolicy & rollcall.v1.TrafficPolicy.$Shape;
+            static create(properties?: rollcall.v1.TrafficPolicy.$Properties): rollcall.v1.TrafficPolicy;
+
+            /**
+             * Encodes the specified TrafficPolicy message. Does not implicitly {@link rollcall.v1.TrafficPolicy.verify|verify} messages.
+             * @param message TrafficPolicy message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.TrafficPolicy.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a TrafficPolicy message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.TrafficPolicy & rollcall.v1.TrafficPolicy.$Shape} TrafficPolicy
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.TrafficPolicy & rollcall.v1.TrafficPolicy.$Shape;
+        }
+
+        namespace TrafficPolicy {
+
+            /** Properties of a TrafficPolicy. */
+            interface $Properties {
+
+                /** TrafficPolicy namespace */
+                namespace?: (string|null);
+
+                /** TrafficPolicy service */
+                service?: (string|null);
+
+                /** TrafficPolicy reason */
+                reason?: (string|null);
+
+                /** TrafficPolicy route */
+                route?: (rollcall.v1.Route.$Properties|null);
+
+                /** TrafficPolicy tls */
+                tls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+                /** TrafficPolicy identity */
+                identity?: (string|null);
+
+                /** TrafficPolicy timeMs */
+                timeMs?: (number|null);
+
+                /** TrafficPolicy revision */
+                revision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a TrafficPolicy. */
+            type $Shape = rollcall.v1.TrafficPolicy.$Properties;
+        }
+
+        /**
+         * Properties of a ListPoliciesResponse.
+         * @deprecated Use rollcall.v1.ListPoliciesResponse.$Properties instead.
+         */
+        interface IListPoliciesResponse extends rollcall.v1.ListPoliciesResponse.$Properties {
+        }
+
+        /** Represents a ListPoliciesResponse. */
+        class ListPoliciesResponse {
+
+            /**
+             * Constructs a new ListPoliciesResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListPoliciesResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListPoliciesResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** ListPoliciesResponse policies. */
+            policies: rollcall.v1.TrafficPolicy.$Properties[];
+
+            /**
+             * Creates a new ListPoliciesResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListPoliciesResponse instance
+             */
+            static create(properties: rollcall.v1.ListPoliciesResponse.$Shape): rollcall.v1.ListPoliciesResponse & rollcall.v1.ListPoliciesResponse.$Shape;
+            static create(properties?: rollcall.v1.ListPoliciesResponse.$Properties): rollcall.v1.ListPoliciesResponse;
+
+            /**
+             * Encodes the specified ListPoliciesResponse message. Does not implicitly {@link rollcall.v1.ListPoliciesResponse.verify|verify} messages.
+             * @param message ListPoliciesResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListPoliciesResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListPoliciesResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListPoliciesResponse & rollcall.v1.ListPoliciesResponse.$Shape} ListPoliciesResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListPoliciesResponse & rollcall.v1.ListPoliciesResponse.$Shape;
+        }
+
+        namespace ListPoliciesResponse {
+
+            /** Properties of a ListPoliciesResponse. */
+            interface $Properties {
+
+                /** ListPoliciesResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** ListPoliciesResponse policies */
+                policies?: (rollcall.v1.TrafficPolicy.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListPoliciesResponse. */
+            type $Shape = rollcall.v1.ListPoliciesResponse.$Properties;
+        }
+
+        /**
          * Properties of a ListWatchersRequest.
          * @deprecated Use rollcall.v1.ListWatchersRequest.$Properties instead.
          */
@@ -15943,6 +16687,9 @@ export namespace rollcall {
             /** Watcher acknowledgedRevision. */
             acknowledgedRevision: number;
 
+            /** Watcher obeysRoutes. */
+            obeysRoutes: boolean;
+
             /**
              * Creates a new Watcher instance using the specified properties.
              * @param [properties] Properties to set
@@ -15986,6 +16733,9 @@ export namespace rollcall {
 
                 /** Watcher acknowledgedRevision */
                 acknowledgedRevision?: (number|null);
+
+                /** Watcher obeysRoutes */
+                obeysRoutes?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -23,6 +23,8 @@ export interface CallContext {
   readonly isLoopbackOnly?: () => boolean;
   /** Default: nobody is known. */
   readonly callers?: Callers;
+  /** Closes the connection of a caller's origin, once what was sent has had time to leave. */
+  readonly disconnect?: (origin: string) => void;
   /** Gets each unary method, for the other front ends. */
   readonly onUnary?: (method: UnaryMethod<unknown, unknown>) => void;
 }

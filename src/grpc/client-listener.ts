@@ -19,6 +19,9 @@ export interface ClientListenerOptions {
   readonly onConnection: (socket: Socket) => void;
 }
 
+/** Time for the last frames of a connection to leave. */
+const leaveMs = 100;
+
 /**
  * The TCP side of the gRPC front end. Limits the connections in total and from one address, and the time until the
  * first HTTP/2 frame, which grpc-js cannot. Before that frame, a connection costs only its socket.
@@ -28,6 +31,8 @@ export class ClientListener {
   readonly #server: Server;
   readonly #door: TlsDoor | undefined;
   readonly #sockets = new Set<Socket>();
+  /** The origins of those that are about to be closed. */
+  readonly #leaving = new Set<string>();
   /** Open connections by address; no entry is zero. */
   readonly #perAddress = new Map<string, number>();
 
@@ -62,6 +67,19 @@ export class ClientListener {
   /** Accepts no more connections. Open ones stay. */
   close(): void {
     if (this.#server.listening) this.#server.close();
+  }
+
+  /** Closes one connection soon. @param origin The address and port of its client. */
+  disconnect(origin: string): void {
+    if (this.#leaving.size === 0) this.#options.clock.setTimer(leaveMs, () => this.#disconnectAll(), { unref: true });
+    this.#leaving.add(origin.replace(/[[\]]/g, ''));
+  }
+
+  #disconnectAll(): void {
+    for (const socket of this.#sockets) {
+      if (this.#leaving.has(`${socket.remoteAddress}:${socket.remotePort}`)) socket.destroy();
+    }
+    this.#leaving.clear();
   }
 
   destroyAll(): void {

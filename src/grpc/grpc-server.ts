@@ -80,6 +80,7 @@ export class GrpcServer {
       onFatal: options.onFatal,
       isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
+      disconnect: (origin) => this.#listener.disconnect(origin),
       onUnary: (method) => unary.set(method.name, method),
     };
     this.calls = new LocalCalls(context, unary);

@@ -15,7 +15,7 @@ export type RefusalCause = 'connections' | 'address' | 'silent' | 'tls' | 'http1
 export interface GrpcObserver {
   /** A call that ended; `durationMs` since its request was complete, for streams since they opened. */
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void;
-  streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch', open: number): void;
+  streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
   connectionRefused(cause: RefusalCause, address: string): void;
   /** Fields of a spec that this version does not know. */

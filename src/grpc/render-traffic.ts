@@ -2,6 +2,7 @@ import type {
   DrainAnswer,
   ExplainAnswer,
   InstanceReport,
+  ListPoliciesAnswer,
   ListWatchersAnswer,
   ResolveAnswer,
   ResolvedEndpoint,
@@ -10,6 +11,7 @@ import type {
 import type { Header } from '../api/types.ts';
 import { WireWriter } from '../base/wire-writer.ts';
 import { encodeDrain } from '../state-machine/condition-codec.ts';
+import type { Policy } from '../state-machine/policy-table.ts';
 import { writeHeader } from './render-header.ts';
 
 // Answers of rollcall.v1.Traffic as bytes; the numbers are those of the fields in proto/rollcall/v1/traffic.proto.
@@ -60,16 +62,40 @@ export function renderDrain(answer: DrainAnswer): Uint8Array {
   return writer.uint(2, answer.instances).finish();
 }
 
+/** SetPolicyResponse has the same fields. */
 export function renderUndrain(answer: UndrainAnswer): Uint8Array {
   begin(answer.header);
   return writer.bool(2, answer.existed).finish();
 }
 
+export function renderListPolicies(answer: ListPoliciesAnswer): Uint8Array {
+  begin(answer.header);
+  for (const { identity, namespace, policy, reason, revision, service, timeMs } of answer.policies) {
+    writer.beginMessage(2).string(1, namespace).string(2, service).string(3, reason);
+    writePolicy(policy);
+    writer.string(10, identity).uint(11, timeMs).uint(12, revision).endMessage();
+  }
+  return writer.finish();
+}
+
+function writePolicy(policy: Policy): void {
+  if (policy.kind === 'route') {
+    writer.beginMessage(4);
+    for (const { percent, version } of policy.shares)
+      writer.beginMessage(1).string(1, version).uint(2, percent).endMessage();
+    writer.uint(2, policy.reviewAfterMs);
+  } else {
+    writer.beginMessage(5).string(1, policy.trust).string(2, policy.certificate);
+    for (const name of policy.names) writer.stringPresent(3, name);
+  }
+  writer.endMessage();
+}
+
 export function renderListWatchers(answer: ListWatchersAnswer): Uint8Array {
   begin(answer.header);
-  for (const { member, identity, origin, acknowledgedRevision } of answer.watchers) {
+  for (const { member, identity, origin, acknowledgedRevision, obeysRoutes } of answer.watchers) {
     writer.beginMessage(2).string(1, member).string(2, identity).string(3, origin);
-    writer.uint(4, acknowledgedRevision).endMessage();
+    writer.uint(4, acknowledgedRevision).bool(5, obeysRoutes).endMessage();
   }
   for (const member of answer.silentMembers) writer.stringPresent(3, member);
   return writer.finish();

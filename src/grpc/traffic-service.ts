@@ -1,3 +1,4 @@
+import { parseListPolicies, parseSetPolicy } from '../api/parse-policies.ts';
 import {
   parseDrain,
   parseExplain,
@@ -12,6 +13,7 @@ import { type GrpcService, ownService } from './grpc-service.ts';
 import {
   renderDrain,
   renderExplain,
+  renderListPolicies,
   renderListWatchers,
   renderReportHealth,
   renderResolve,
@@ -28,6 +30,8 @@ export function trafficService(traffic: TrafficApi, context: CallContext): GrpcS
       explain: [parseExplain, renderExplain],
       drain: [parseDrain, renderDrain],
       undrain: [parseUndrain, renderUndrain],
+      setPolicy: [parseSetPolicy, renderUndrain],
+      listPolicies: [parseListPolicies, renderListPolicies],
       listWatchers: [parseListWatchers, renderListWatchers],
       reportHealth: [parseReportHealth, renderReportHealth],
     }),

@@ -10,6 +10,7 @@ import {
   type ServiceDrain,
   type ServiceName,
 } from '../state-machine/drain-table.ts';
+import { encodePolicyCommand, policiesOf, policyOf, policyTableName } from '../state-machine/policy-table.ts';
 import { type DrainedServices, serviceKey } from './drained-services.ts';
 
 export interface DrainKeeperOptions extends DutyParts {
@@ -22,18 +23,18 @@ const lookEveryMs = 1_000;
 /** So long a member has to mark the instances of a drain that it has changed. */
 const patienceMs = 5_000;
 
-/** A service with drains, or with marks of former ones. */
+/** A service with drains or a route, or with marks of former ones. */
 interface Kept {
   readonly name: ServiceName;
-  /** Differs whenever its drains do. */
+  /** Differs whenever its drains or its route do. */
   drains: string;
   /** Its instances are to be marked then; undefined: they are marked. */
   dueTick: number | undefined;
 }
 
 /**
- * Ends drains whose time is over, and marks the instances of each service whose drains have changed: the member that
- * has changed them may have stopped before it was done.
+ * Ends drains whose time is over, and marks the instances of each service whose drains or route have changed: the
+ * member that has changed them may have stopped before it was done.
  */
 export class DrainKeeper implements Duty {
   readonly #options: DrainKeeperOptions;
@@ -89,6 +90,9 @@ export class DrainKeeper implements Duty {
     const nowMs = replicatedTimeMs + Math.max(0, this.#nowTick - this.#appliedTick) * tickMs;
     const found = new Map<string, { name: ServiceName; drains: string }>();
     for (const name of drained.all()) found.set(serviceKey(name), { name, drains: '' });
+    for (const route of policiesOf(state().table(policyTableName), 'route')) {
+      found.set(serviceKey(route), { name: route, drains: `route ${route.revision}\n` });
+    }
     const ended: ServiceDrain[] = [];
     for (const drain of allDrains(state().table(drainTableName))) {
       const { endsAtMs, selector, timeMs } = drain;
@@ -116,9 +120,16 @@ export class DrainKeeper implements Duty {
       if (kept !== undefined) toMark.add(kept);
     }
     for (const kept of toMark) {
-      await markDrained((body) => propose(body, 'drains have changed'), kept.name);
-      kept.dueTick = undefined;
       const { namespace, service } = kept.name;
+      const route = (): number | undefined =>
+        state().table(policyTableName).get('route', serviceKey(kept.name))?.modifyRevision;
+      const marked = route();
+      await markDrained((body) => propose(body, 'drains have changed'), kept.name);
+      if (marked !== undefined && marked === route() && !policyOf(state().table(policyTableName), 'route', kept.name)) {
+        const command = encodePolicyCommand({ kind: 'forget-route', namespace, service });
+        await propose({ kind: 'change-table', table: policyTableName, command }, 'the route was removed');
+      }
+      kept.dueTick = undefined;
       if (drainsOf(state().table(drainTableName), namespace, service).next().done === true) drained.forget(kept.name);
     }
   }

@@ -1,5 +1,6 @@
-import { isIPv4, isIPv6 } from 'node:net';
+import { isIPv4 } from 'node:net';
 import { must } from '../base/assert.ts';
+import { addressBytes } from '../base/ip-address.ts';
 
 /** Why a member does not check an address, for people. */
 export type TargetProblem =
@@ -120,34 +121,14 @@ function isSame(one: Words | undefined, other: Words): boolean {
 
 /** An IPv6 address that leads to an IPv4 address is read as that. */
 function wordsOf(address: string): Words | undefined {
-  if (isIPv4(address)) return [wordOf(address)];
-  if (!isIPv6(address)) return undefined;
-  const words = ipv6Words(address);
+  const bytes = addressBytes(address);
+  if (bytes === undefined) return undefined;
+  if (bytes.length === 4) return [bytes.readUInt32BE()];
+  const words = [0, 4, 8, 12].map((at) => bytes.readUInt32BE(at));
   const [first = 0, second = 0, third = 0, last = 0] = words;
   const isMapped = first === 0 && second === 0 && third === 0xffff;
   const isNat64 = first === 0x0064ff9b && second === 0 && third === 0;
   if (isMapped || isNat64) return [last];
   const is6to4 = first >>> 16 === 0x2002;
   return is6to4 ? [((first << 16) | (second >>> 16)) >>> 0] : words;
-}
-
-function wordOf(ipv4: string): number {
-  return ipv4.split('.').reduce((word, byte) => word * 256 + Number(byte), 0);
-}
-
-/** Any notation of RFC 4291 section 2.2. A zone names an interface of this machine and changes nothing. */
-function ipv6Words(address: string): Words {
-  const [head = [], tail = []] = address.replace(/%.*/, '').split('::').map(groupsOf);
-  const groups = [...head, ...Array<number>(8 - head.length - tail.length).fill(0), ...tail];
-  return [0, 2, 4, 6].map((i) => (groups[i] ?? 0) * 0x10000 + (groups[i + 1] ?? 0));
-}
-
-function groupsOf(part: string): number[] {
-  return part === ''
-    ? []
-    : part.split(':').flatMap((group) => {
-        if (!group.includes('.')) return [Number.parseInt(group, 16)];
-        const word = wordOf(group);
-        return [word >>> 16, word & 0xffff];
-      });
 }

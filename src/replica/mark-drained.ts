@@ -2,8 +2,8 @@ import { assert } from '../base/assert.ts';
 import type { CommandBody, CommandResult } from '../state-machine/types.ts';
 
 /**
- * Updates the mark on all instances of a service after its drains have changed. Returns the last revision, and how many
- * instances have changed.
+ * Updates the marks on all instances of a service after its drains or its route have changed. Returns the last
+ * revision, and how many instances have changed.
  */
 export async function markDrained(
   execute: (body: CommandBody) => Promise<CommandResult>,

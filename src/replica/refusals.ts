@@ -1,6 +1,7 @@
 import { RollcallError } from '../base/errors.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
 import { drainTableName } from '../state-machine/drain-table.ts';
+import { policyTableName } from '../state-machine/policy-table.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { FullMember } from './serving/full-disk.ts';
 import { type Command, type CommandBody, type InstanceName, mayGrantLease, mayGrow } from '../state-machine/types.ts';
@@ -85,8 +86,9 @@ export function refuseGrowth(command: Command, state: Registry, bytesMax: number
 export function refuseOnFullDisk(command: Command, state: Registry, members: readonly FullMember[]): void {
   const { body } = command;
   if (!mayGrow(command)) return;
-  // Drains are few, and keep callers away from what does not work.
-  if (body.kind === 'change-table' && (body.table === drainTableName || onlyRemoves(body, state))) return;
+  // Drains and routes are few, and keep callers away from what does not work.
+  const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
+  if (isOfTraffic || (body.kind === 'change-table' && onlyRemoves(body, state))) return;
   const each = members.map(({ memberId, freeBytes }) => `${memberId} has ${Math.floor(freeBytes / 1024 / 1024)} MiB`);
   throw full(
     `too few members have free space on their disks: ${each.join(', ')}; free space there, or enlarge the disks. ` +

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
 import { wireNames } from '../grpc/client-wire.ts';
 import { grpcLimits } from '../grpc/limits.ts';
+import { parseNetwork } from '../health/targets.ts';
 import { authSchema } from './auth-config.ts';
 import { apiBounds } from '../api/bounds.ts';
 import { raftDefaults } from '../raft/config.ts';
@@ -41,6 +42,15 @@ const joinMax = 64;
 
 const networksMax = 100;
 
+const networks = () =>
+  listOf(network(), {
+    other: 'write a list of networks, such as ["10.0.0.0/8"]',
+    max: networksMax,
+    tooMany: `has more than ${networksMax} networks; write larger ones`,
+  });
+
+const domainsMax = 16;
+
 const webNamesMax = 100;
 
 /** A client may have sent the same command many times. */
@@ -72,6 +82,7 @@ export const configSchema = z.strictObject({
       max: webNamesMax,
       tooMany: `has more than ${webNamesMax} names; clients can use the address of a member`,
     }).default([]),
+    dns: optionalListenAddress().default(''),
     wire: choice(wireNames).default('rollcall'),
   }),
   clusterName: clusterName().default('dc1'),
@@ -97,11 +108,20 @@ export const configSchema = z.strictObject({
   checks: z
     .strictObject({
       enabled: flag().default(true),
-      networks: listOf(network(), {
-        other: 'write a list of networks, such as ["10.0.0.0/8"]',
-        max: networksMax,
-        tooMany: `has more than ${networksMax} networks; write larger ones`,
-      }).default([]),
+      networks: networks().default([]),
+    })
+    .prefault({}),
+  dns: z
+    .strictObject({
+      domains: listOf(hostName(), {
+        other: 'write a list of domains, such as ["consul"]',
+        empty: 'is empty; write a domain, such as "consul"',
+        max: domainsMax,
+        tooMany: `has more than ${domainsMax} domains; remove some`,
+      }).default(['rollcall', 'consul', 'cluster.local']),
+      networks: networks().default(['127.0.0.0/8', '::1'].flatMap((text) => parseNetwork(text) ?? [])),
+      queriesPerSecondMax: wholeNumber(1, 1_000_000, 'queries').default(2_000),
+      ttlSeconds: wholeNumber(0, 3_600, 'seconds').default(5),
     })
     .prefault({}),
   audit: z

@@ -35,6 +35,8 @@ export interface MemberConfig {
     readonly web: HostPort | '';
     /** Further host names by which it is called there. */
     readonly webNames: readonly string[];
+    /** '': do not listen. */
+    readonly dns: HostPort | '';
     readonly wire: CheckedConfig['listen']['wire'];
   };
   /** This member's own, from `initialMembers`. */
@@ -52,6 +54,7 @@ export interface MemberConfig {
   /** Whose tokens count, besides our own. */
   readonly issuers: readonly ConfiguredIssuer[];
   readonly checks: CheckedConfig['checks'];
+  readonly dns: CheckedConfig['dns'];
   /** An absolute path; '': no audit log. */
   readonly audit: CheckedConfig['audit'];
   /** An absolute path; '': no backups. */

@@ -3,7 +3,7 @@ import type { ConfigApi } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
 import type { SessionHub } from '../api/session-hub.ts';
 import type { ServiceView } from '../api/service-view.ts';
-import type { TrafficApi } from '../api/traffic-types.ts';
+import type { ReplicatedTrafficApi } from '../api/traffic-api.ts';
 import type { RegistryApi } from '../api/types.ts';
 import type { Access, AccessChange, AccessRefusal } from '../auth/access.ts';
 import type { ClientTlsOptions } from '../auth/connections.ts';
@@ -36,6 +36,7 @@ import { NodeDisk } from '../storage/node-disk.ts';
 import { measuredDisk, type OnDiskWrite } from '../telemetry/measured-disk.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
+import { type XdsObserver, XdsServer } from '../xds/xds-server.ts';
 import { startConsensusThread } from './consensus-thread.ts';
 import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
@@ -105,6 +106,8 @@ export interface MemberOptions
   };
   readonly replicaObserver: ReplicaObserver;
   readonly grpcObserver: GrpcObserver;
+  /** Default: nobody is told. */
+  readonly xdsObserver?: XdsObserver;
   /** Called for each durable write of the log, the hard state and other small files. */
   readonly onDiskWrite: OnDiskWrite;
   /** Called once if consensus has its own thread: whether the system gives that a higher priority. */
@@ -124,7 +127,7 @@ export class Member {
   /** For the other front ends. */
   readonly calls: LocalCalls;
   readonly registry: RegistryApi;
-  readonly traffic: TrafficApi;
+  readonly traffic: ReplicatedTrafficApi;
   readonly config: ConfigApi;
   readonly keys: KeysApi;
   readonly view: ServiceView;
@@ -162,7 +165,14 @@ export class Member {
     this.keys = services.keys;
     this.view = services.view;
     this.#grpc = new GrpcServer({
-      services: (context) => ownServices(context, { ...services, access: services.access.admin }),
+      services: (context) => {
+        const xds = new XdsServer(
+          { replica, view: this.view, access: this.access, observer: options.xdsObserver },
+          context,
+        );
+        this.traffic.addWatchers(xds);
+        return [...ownServices(context, { ...services, access: services.access.admin }), ...xds.services];
+      },
       access: this.access,
       jwt: options.jwt,
       clock,

@@ -1,3 +1,4 @@
+import { countOverdueRoutes } from '../api/policies.ts';
 import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
 import { shownProblem } from '../base/file-text.ts';
@@ -7,6 +8,7 @@ import { letPoolRest } from '../base/system-pool.ts';
 import { echoMs, withoutEchoes } from '../base/system-signals.ts';
 import { isListenError, listenErrorText } from '../base/listen-error.ts';
 import { SystemRandom } from '../base/system-random.ts';
+import type { DnsServer } from '../dns/dns-server.ts';
 import { type HealthReport, healthOf, isReady, waitingHealth } from '../http/health-report.ts';
 import { HttpServer } from '../http/http-server.ts';
 import { operatingRoutes } from '../http/operating-routes.ts';
@@ -17,12 +19,14 @@ import { GrpcTelemetry } from '../telemetry/grpc-telemetry.ts';
 import { type Log, openLog } from '../telemetry/logger.ts';
 import { LoopMonitor } from '../telemetry/loop-monitor.ts';
 import { diskWriteRecorder } from '../telemetry/measured-disk.ts';
+import { MeshTelemetry } from '../telemetry/mesh-telemetry.ts';
 import { MemberMetrics } from '../telemetry/metrics.ts';
 import { countReplicaEvent } from '../telemetry/replica-metrics.ts';
 import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from './config-fields.ts';
+import { dnsServer } from './dns-listener.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
 import { Member, type MemberTls } from './member.ts';
@@ -60,6 +64,8 @@ export interface ReadyInfo {
   readonly webAddress: string | undefined;
   /** Undefined: there is no `RunOptions.furtherWeb`. */
   readonly furtherWebAddress: string | undefined;
+  /** Undefined: the configuration has no `listen.dns`. */
+  readonly dnsAddress: string | undefined;
 }
 
 type HttpAddresses = Omit<ReadyInfo, 'clientAddress'>;
@@ -103,10 +109,12 @@ class MemberRun {
   readonly #clock: SystemClock;
   readonly #metrics = new MemberMetrics();
   readonly #audit: Audit;
+  readonly #mesh: MeshTelemetry;
   #backups: ScheduledBackups | undefined;
   #http: HttpServer | undefined;
   #httpAddress: Promise<string> | undefined;
   readonly #web: HttpServer[] = [];
+  #dns: DnsServer | undefined;
   /** Where these listen. */
   readonly #httpListeners: HostPort[] = [];
   #tls: MemberTls | undefined;
@@ -127,6 +135,7 @@ class MemberRun {
     this.#options = options;
     this.#log = log;
     this.#clock = clock;
+    this.#mesh = new MeshTelemetry({ metrics: this.#metrics, logger: log.logger, clock });
     this.#audit = new Audit({ ...config.audit, clock, tell: (line) => this.#tell(line) });
   }
 
@@ -171,6 +180,7 @@ class MemberRun {
       counts: () => member.replica.state.counts(),
       stateBytes: () => member.replica.state.storedBytes,
       configSize: () => sizeOfKeys(member.replica.state.table(configTableName)),
+      overdueRoutes: () => countOverdueRoutes(member.replica.state, this.#clock.wallMs()),
       watchCounts: () => member.hub.counts(),
       callsInFlight: () => member.callsInFlight,
       droppedLogLines: () => this.#log.droppedLines(),
@@ -185,9 +195,9 @@ class MemberRun {
     this.#backUp(member);
     letPoolRest();
     const clients = formatHostPort({ host: listen.client.host, port: member.clientPort });
-    const { httpAddress: http, webAddress: web } = addresses;
+    const { dnsAddress: dns, httpAddress: http, webAddress: web } = addresses;
     const startMs = Math.round(process.uptime() * 1_000);
-    this.#log.logger.info({ clients, http, web, startMs }, 'serves');
+    this.#log.logger.info({ clients, http, web, dns, startMs }, 'serves');
     this.#options.onReady?.({ clientAddress: clients, ...addresses });
   }
 
@@ -258,6 +268,7 @@ class MemberRun {
         fatal: (error) => this.#fatal(error),
       },
       grpcObserver: new GrpcTelemetry(telemetry),
+      xdsObserver: this.#mesh,
       onDiskWrite: diskWriteRecorder(telemetry),
       onPriority: (isRaised) => logger.info(priorityText(isRaised)),
       consensusThread: config.consensusThread,
@@ -290,7 +301,14 @@ class MemberRun {
     const webAddress = web === '' ? undefined : await this.#startWeb(member, web);
     const { furtherWeb } = this.#options;
     const furtherWebAddress = furtherWeb && (await this.#startWeb(member, furtherWeb));
-    return { httpAddress, webAddress, furtherWebAddress };
+    return { httpAddress, webAddress, furtherWebAddress, dnsAddress: await this.#startDns(member) };
+  }
+
+  async #startDns(member: Member): Promise<string | undefined> {
+    const { dns } = this.#config.listen;
+    if (dns === '') return undefined;
+    this.#dns = dnsServer(member, this.#config, this.#clock, this.#mesh.queried);
+    return this.#listen(this.#dns, dns);
   }
 
   #startWeb(member: Member, at: HostPort): Promise<string> {
@@ -329,7 +347,7 @@ class MemberRun {
     };
   }
 
-  async #listen(server: HttpServer, { host, port }: HostPort): Promise<string> {
+  async #listen(server: HttpServer | DnsServer, { host, port }: HostPort): Promise<string> {
     const listener = { host, port: await server.start(host, port) };
     this.#httpListeners.push(listener);
     return formatHostPort(listener);
@@ -395,6 +413,7 @@ class MemberRun {
     await member?.stop(this.#config.stopGraceMs);
     await this.#backups?.stop();
     await this.#listening;
+    this.#dns?.stop();
     await Promise.all([this.#http?.stop(logGraceMs), ...this.#web.map((server) => server.stop(logGraceMs))]);
     await this.#audit.close(logGraceMs);
     this.#log.logger.info('stopped');

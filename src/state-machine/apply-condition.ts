@@ -2,9 +2,10 @@ import { must } from '../base/assert.ts';
 import type { ApplyTurn } from './apply-turn.ts';
 import { type Health, working } from './condition-codec.ts';
 import { drainFor } from './drain-table.ts';
+import { routeMarkFor } from './policy-table.ts';
 import type { ServiceArena } from './service-arena.ts';
 import type { CommandBody, CommandResult, InstanceName } from './types.ts';
-import { metaOf, specOf, specRevisionOf, storedConditionOf } from './view-codec.ts';
+import { metaOf, specOf, specRevisionOf, storedConditionOf, storedRouteOf } from './view-codec.ts';
 
 type Judge = Extract<CommandBody, { kind: 'judge-instances' }>;
 type Mark = Extract<CommandBody, { kind: 'mark-drained' }>;
@@ -55,13 +56,19 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
 }
 
 function isMarkedRight(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
-  const marked = storedConditionOf(view)?.drain;
-  const meant = drainFor(turn.drains, name, specOf(view));
+  const spec = specOf(view);
+  return (
+    isSameMark(storedConditionOf(view)?.drain, drainFor(turn.drains, name, spec)) &&
+    isSameMark(storedRouteOf(view), routeMarkFor(turn.policies, name, spec))
+  );
+}
+
+function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefined): boolean {
   if (marked === undefined || meant === undefined) return marked === meant;
   return Buffer.compare(marked, meant) === 0;
 }
 
-/** The drain follows from the drains of the service. */
+/** The marks of drain and route follow from the tables. */
 function replaceCondition(turn: ApplyTurn, name: InstanceName, view: Uint8Array, health?: Health): void {
   const current = metaOf(view);
   const modifyRevision = turn.obtainRevision();

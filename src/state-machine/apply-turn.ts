@@ -4,6 +4,7 @@ import { WireWriter } from '../base/wire-writer.ts';
 import type { Catalog } from './catalog.ts';
 import { type Health, working } from './condition-codec.ts';
 import { drainFor } from './drain-table.ts';
+import { routeMarkFor } from './policy-table.ts';
 import type { History } from './history.ts';
 import type { Restored } from './interfaces.ts';
 import type { LeaseTable } from './lease-table.ts';
@@ -47,6 +48,8 @@ export interface StateParts {
   readonly history: History;
   /** See drain-table.ts. */
   readonly drains: TableReader;
+  /** See policy-table.ts. */
+  readonly policies: TableReader;
 }
 
 const writer = new WireWriter();
@@ -58,6 +61,7 @@ export class ApplyTurn {
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
   readonly drains: TableReader;
+  readonly policies: TableReader;
   /** Term of the entry. */
   readonly term: number;
   readonly wallMs: number;
@@ -79,6 +83,7 @@ export class ApplyTurn {
     this.leases = parts.leases;
     this.sessions = parts.sessions;
     this.drains = parts.drains;
+    this.policies = parts.policies;
     this.#counters = parts.counters;
     this.#history = parts.history;
     this.term = term;
@@ -173,7 +178,8 @@ export class ApplyTurn {
     this.#countEvent();
     assert(meta.modifyRevision === this.revision, 'put at another revision');
     writer.reset();
-    writeView(writer, spec, meta, { ...health, drain: drainFor(this.drains, name, spec) });
+    const condition = { ...health, drain: drainFor(this.drains, name, spec) };
+    writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec));
     const view = writer.peek();
     const { kept, before } = this.#history.put(this.revision, name, view, this.catalog.view(name), this.#cause);
     this.#events.push({ kind: 'put', revision: this.revision, name, view: kept, before });

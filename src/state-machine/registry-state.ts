@@ -27,6 +27,7 @@ import { lockTable } from './lock-table.ts';
 import { LeaseTable } from './lease-table.ts';
 import { decodeMeta, encodeMeta, initialMeta } from './meta-codec.ts';
 import { PersistedRecords } from './persisted-records.ts';
+import { policyTable, policyTableName } from './policy-table.ts';
 import { applyCommand, recordLoaders } from './record-kinds.ts';
 import { RequestTable } from './request-table.ts';
 import { SessionTable } from './session-table.ts';
@@ -70,10 +71,7 @@ export class RegistryState implements Registry {
     this.#levels = levels;
     const arenas = new ArenaTable();
     const leases = new LeaseTable(this.#records, arenas);
-    const ownTables = [accessTable, configTable, drainTable, lockTable] as readonly unknown[] as readonly Table<
-      unknown,
-      unknown
-    >[];
+    const ownTables = [accessTable, configTable, drainTable, lockTable, policyTable] as Table<unknown, unknown>[];
     this.#tables = new TableStore([...ownTables, ...tables], bounds, this.#records);
     this.#parts = {
       bounds,
@@ -83,6 +81,7 @@ export class RegistryState implements Registry {
       sessions: new SessionTable(bounds, this.#records, leases),
       history: new History(bounds, this.#records),
       drains: this.#tables.of(drainTableName),
+      policies: this.#tables.of(policyTableName),
     };
     this.#requests = new RequestTable(bounds, this.#records);
     this.#load = recordLoaders(this.#parts, this.#requests, this.#tables);

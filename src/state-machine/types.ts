@@ -93,7 +93,7 @@ export type CommandBody =
     }
   /** What the members found when they checked instances. Without effect in another term. */
   | { readonly kind: 'judge-instances'; readonly term: number; readonly verdicts: readonly Verdict[] }
-  /** Brings the conditions of the instances behind `afterId` in line with the drains of their service. */
+  /** Brings the marks of the instances behind `afterId` in line with the drains and the route of their service. */
   | { readonly kind: 'mark-drained'; readonly namespace: string; readonly service: string; readonly afterId: string };
 
 /** Void if the instance was registered or changed since it was checked. */

@@ -1,9 +1,11 @@
 /*
  * The InstanceView of rollcall/v1/instance.proto, put together from the client's bytes and our own: field 1 (spec)
- * first, field 2 (meta) behind it, both always present; then field 3 (condition), if something speaks against a call.
- * This is what is stored, hashed, answered and sent to watchers.
+ * first, field 2 (meta) behind it, both always present; then field 3 (condition), if something speaks against a call;
+ * then field 4 (route), if its service has a route. This is what is stored, hashed, answered and sent to watchers.
  */
 import { assert } from '../base/assert.ts';
+import { bool, protoMessage, uint } from '../base/proto-message.ts';
+import type { RouteMark } from '../base/route-parts.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import { WireWriter } from '../base/wire-writer.ts';
 import { decodeStrictly } from '../base/strict-decode.ts';
@@ -32,17 +34,25 @@ export interface InstanceMeta {
 const specField = 1;
 const metaField = 2;
 const conditionField = 3;
+const routeField = 4;
 /** Of the spec. */
 const versionField = 5;
 const localityField = 9;
 const statusField = 10;
 const zoneField = 2;
 const statusUp = 2;
+const routeMark = protoMessage<RouteMark>({ percent: uint(1), named: bool(2) });
 const specWriter = new WireWriter();
 const viewWriter = new WireWriter();
 
 /** Writes the view of an instance; the writer must be empty. */
-export function writeView(writer: WireWriter, spec: Uint8Array, meta: InstanceMeta, condition?: StoredCondition): void {
+export function writeView(
+  writer: WireWriter,
+  spec: Uint8Array,
+  meta: InstanceMeta,
+  condition?: StoredCondition,
+  route?: Uint8Array,
+): void {
   assertRevisions(meta);
   writer
     .bytesPresent(specField, spec)
@@ -56,6 +66,7 @@ export function writeView(writer: WireWriter, spec: Uint8Array, meta: InstanceMe
     .uint(7, meta.specRevision)
     .endMessage();
   if (condition !== undefined) writeCondition(writer, conditionField, condition);
+  if (route !== undefined) writer.bytesPresent(routeField, route);
 }
 
 /** The client's bytes in a view. Shares its memory. */
@@ -117,7 +128,8 @@ export function withStatus(spec: Uint8Array, status: number): Uint8Array {
 export function withLease(view: Uint8Array, leaseIdOf: (former: number) => number): Uint8Array {
   const meta = metaOf(view);
   if (meta.leaseId === 0) return view;
-  writeView(viewWriter, specOf(view), { ...meta, leaseId: leaseIdOf(meta.leaseId) }, storedConditionOf(view));
+  const moved = { ...meta, leaseId: leaseIdOf(meta.leaseId) };
+  writeView(viewWriter, specOf(view), moved, storedConditionOf(view), storedRouteOf(view));
   return viewWriter.finish();
 }
 
@@ -137,12 +149,27 @@ export function specRevisionOf({ specRevision, modifyRevision }: InstanceMeta): 
 
 /** Undefined: nothing speaks against a call, but perhaps the status of the instance. */
 export function storedConditionOf(view: Uint8Array): StoredCondition | undefined {
+  const reader = readerAt(view, conditionField);
+  return reader && readCondition(reader.message());
+}
+
+/** The encoded rollcall.v1.RouteMark; undefined: its service has no route. */
+export function storedRouteOf(view: Uint8Array): Uint8Array | undefined {
+  return readerAt(view, routeField)?.bytes();
+}
+
+export function routeMarkOf(view: Uint8Array): RouteMark | undefined {
+  const reader = readerAt(view, routeField);
+  return reader && routeMark.read(reader.message());
+}
+
+function readerAt(view: Uint8Array, field: number): WireReader | undefined {
   const reader = new WireReader(view);
-  reader.next();
-  reader.skip();
-  reader.next();
-  reader.skip();
-  return reader.next() ? readCondition(reader.message()) : undefined;
+  while (reader.next()) {
+    if (reader.field === field) return reader;
+    reader.skip();
+  }
+  return undefined;
 }
 
 /** The same with the drain as it was ordered. */
@@ -172,9 +199,17 @@ export function checkedMetaOf(view: Uint8Array): InstanceMeta {
     reader.skip();
     assert(nextField(reader) === metaField, 'instance view: meta expected');
     const found = readMeta(reader.message(), true);
-    if (reader.left === 0) return found;
-    assert(nextField(reader) === conditionField, 'instance view: condition expected');
-    checkCondition(reader.bytes());
+    let field = nextField(reader);
+    if (field === conditionField) {
+      checkCondition(reader.bytes());
+      field = nextField(reader);
+    }
+    if (field === 0) return found;
+    assert(field === routeField, 'instance view: condition or route expected');
+    const route = reader.bytes();
+    viewWriter.reset();
+    const written = routeMark.write(viewWriter, routeMark.read(new WireReader(route))).finish();
+    assert(Buffer.compare(written, route) === 0, 'route mark: not as this version writes it');
     return found;
   });
   assertRevisions(meta);

@@ -31,7 +31,7 @@ export class GrpcTelemetry implements GrpcObserver {
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void {
     const { metrics, slowMs } = this.#options;
     metrics.calls.inc({ method, code: outcome });
-    if (lasting.has(method)) return;
+    if (lasting.has(method) || method.startsWith('envoy.')) return;
     metrics.callSeconds.observe({ method }, durationMs / 1_000);
     if (durationMs <= slowMs) return;
     this.#log('warn', `slow ${method}`, 'a slow call', { method, code: outcome, ms: Math.round(durationMs) });

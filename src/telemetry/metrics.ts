@@ -14,6 +14,7 @@ export interface MetricsSource {
   };
   stateBytes(): number;
   configSize(): { readonly followed: number; readonly bytes: number };
+  overdueRoutes(): number;
   watchCounts(): WatchCounts;
   callsInFlight(): number;
   droppedLogLines(): number;
@@ -59,6 +60,14 @@ class KeptCount<Label extends string = never> {
  */
 export class MemberMetrics {
   readonly registry = new Registry();
+
+  // Routes, xDS and DNS.
+  readonly routesOverdue = this.#gauge('rollcall_routes_overdue', 'Routes that have passed the date of their review.');
+  readonly xdsRejections = this.#counter('rollcall_xds_rejections_total', 'Responses that a client rejected.', [
+    'type',
+  ]);
+  readonly xdsLeftOut = this.#counter('rollcall_xds_left_out_total', 'Instances that were left out of xDS answers.');
+  readonly dnsQueries = this.#counter('rollcall_dns_queries_total', 'DNS queries, by how they ended.', ['outcome']);
 
   // Calls of clients.
   readonly calls = this.#counter('rollcall_grpc_calls_total', 'Calls that ended.', ['method', 'code']);
@@ -230,6 +239,7 @@ export class MemberMetrics {
     const config = source.configSize();
     this.configKeys.set(config.followed);
     this.configBytes.set(config.bytes);
+    this.routesOverdue.set(source.overdueRoutes());
     this.services.set(services);
     this.instances.set(instances);
     this.leases.set(leases);

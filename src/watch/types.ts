@@ -20,6 +20,8 @@ export interface WatchSpec {
   readonly replaces?: boolean;
   /** End after the snapshot, or once all changes after `resumeRevision` are sent. */
   readonly once: boolean;
+  /** As the client says. Default: false. */
+  readonly obeysRoutes?: boolean;
   /** 0 = no progress marks. */
   readonly progressIntervalMs: number;
   /** The caller has passed a read barrier; the header of the first snapshot says so. */
@@ -40,6 +42,7 @@ export interface WatchProgress extends StreamOpener {
    * the revision from which it resumes.
    */
   readonly acknowledgedRevision: number;
+  readonly obeysRoutes: boolean;
 }
 
 /**

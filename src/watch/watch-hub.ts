@@ -181,7 +181,8 @@ export class WatchHub {
   *progressOf(namespace: string, service: string): Generator<WatchProgress, void, undefined> {
     for (const group of this.#index.of(namespace, service)) {
       for (const watch of group.members) {
-        yield { ...watch.owner.opener, acknowledgedRevision: watch.acknowledged(this.#served) };
+        const { obeysRoutes = false } = watch.spec;
+        yield { ...watch.owner.opener, acknowledgedRevision: watch.acknowledged(this.#served), obeysRoutes };
       }
     }
   }

@@ -7,6 +7,7 @@ import { parsePutConfig } from '../../src/api/parse-config.ts';
 import { parseDiscover, parseListServices, parseStatus, parseWatch } from '../../src/api/parse-reads.ts';
 import { parseSession } from '../../src/api/parse-session.ts';
 import { checkSpec } from '../../src/api/parse-spec.ts';
+import { parseSetPolicy } from '../../src/api/parse-policies.ts';
 import { parseDrain, parseResolve } from '../../src/api/parse-traffic.ts';
 import {
   parseBatchRegister,
@@ -61,6 +62,9 @@ const check = (field: string, make: (amount: number) => rollcall.v1.HealthCheck.
   spec(`check.${field}`, (amount) => ({ check: make(amount) }));
 const drainFor = (ttlMs: number): unknown =>
   parseDrain(v1.DrainRequest.encode({ service: 's', selector: { all: true }, ttlMs }).finish());
+const setPolicy = (policy: rollcall.v1.SetPolicyRequest.$Properties): unknown =>
+  parseSetPolicy(v1.SetPolicyRequest.encode({ service: 's', ...policy }).finish());
+const reviewAfter = (reviewAfterMs: number): unknown => setPolicy({ route: { reviewAfterMs } });
 /** A message of exactly so many bytes: what is known of it, and one unknown field. */
 function padded(known: Uint8Array, bytes: number): Uint8Array {
   for (const lengthBytes of [1, 2, 3]) {
@@ -206,6 +210,12 @@ const edges: Readonly<Record<keyof typeof apiBounds, Edge | Elsewhere>> = {
   drainTtlMsMin: { field: 'ttl_ms', least: true, at: drainFor },
   drainTtlMsMax: { field: 'ttl_ms', at: drainFor },
   drainsMax: { test: 'test/api/drains.test.ts' },
+  policiesMax: { test: 'test/api/policies.test.ts' },
+  policyHistoryMax: { test: 'test/api/policies.test.ts' },
+  routeReviewMsDefault: { test: 'test/api/policies.test.ts' },
+  routeReviewMsMin: { field: 'route.review_after_ms', least: true, at: reviewAfter },
+  routeReviewMsMax: { field: 'route.review_after_ms', at: reviewAfter },
+  tlsNameBytesMax: { field: 'tls.trust', at: (bytes) => setPolicy({ tls: { trust: a(bytes) } }) },
   watchersPerMemberMax: { test: 'test/api/list-watchers.test.ts' },
   decodedInstancesMax: { test: 'test/api/service-sets.test.ts' },
   decodedSetsMax: { test: 'test/api/service-sets.test.ts' },

@@ -137,7 +137,7 @@ it('Explain gathers what all members know: ages of leases from the leader, check
 });
 
 it('an answer has those that lag most if there are too many watchers for 4 MiB', () => {
-  const long = { identity: 'i'.repeat(256), member: 'm'.repeat(128), origin: 'o'.repeat(64) };
+  const long = { identity: 'i'.repeat(256), member: 'm'.repeat(128), origin: 'o'.repeat(64), obeysRoutes: true };
   const header = { revision: 1, member: 'a', clusterId: 'c', consistency: 'linearizable', ageMs: 0 } as const;
   const watchersOf = (count: number) =>
     Array.from({ length: count }, (_, i) => ({ ...long, acknowledgedRevision: count - i }));

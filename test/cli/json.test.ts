@@ -174,6 +174,12 @@ describe('JSON of the commands', () => {
     });
     await printed('rollcall.discover.v1', 'discover', 'call');
     await printed('rollcall.undrain.v1', 'drain', 'call', '--id', 'b', '--undo');
+    await printed('rollcall.policy-set.v1', 'route', 'call', 'v2=10');
+    await printed('rollcall.policy-set.v1', 'secure', 'call', '--trust', 'ca');
+    expect(await printed('rollcall.route.v1', 'route', 'call')).toMatchObject({ versions: [{ version: 'v2' }, {}] });
+    await printed('rollcall.policies.v1', 'secure', 'call');
+    await printed('rollcall.policies.v1', 'route');
+    await printed('rollcall.discover.v1', 'discover', 'call');
   });
 
   it('is as described for the members of a cluster', async () => {

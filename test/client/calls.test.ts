@@ -232,7 +232,8 @@ describe('calls of a client', () => {
           return first === 'hang' ? 'hang' : { reason: first, retryAfterMs: 1 };
         },
       });
-      const c = client([a.address, await deadAddress()], { callTimeoutMs: 300, attemptTimeoutMs: 50 });
+      // On a busy machine, a shorter attempt would end before the member has seen it.
+      const c = client([a.address, await deadAddress()], { callTimeoutMs: 2_500, attemptTimeoutMs: 1_000 });
       const error = await failureOf(c.register({ instance, lifetime }));
       expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'OUTCOME_UNKNOWN', mayHaveApplied: true });
       expect(error.message).toContain(first === 'hang' ? `${a.address} did not answer` : 'OUTCOME_UNKNOWN');

@@ -25,6 +25,7 @@ const pages = [
   'docs/register.md',
   'docs/find-and-call.md',
   'docs/grpc.md',
+  'docs/routes.md',
   'docs/gateway.md',
   'docs/configuration.md',
   'docs/locks.md',

@@ -1,5 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { must } from '../../src/base/assert.ts';
 import { drainTableName, type DrainCommand, encodeDrainCommand } from '../../src/state-machine/drain-table.ts';
+import { encodePolicyCommand, policyTableName, type VersionShare } from '../../src/state-machine/policy-table.ts';
+import { storedRouteOf } from '../../src/state-machine/view-codec.ts';
 import { CheckedCluster } from './checked-cluster.ts';
 
 const cluster = new CheckedCluster();
@@ -79,4 +82,23 @@ it('without changes, nothing is written', async () => {
   const { lastIndex } = cluster.replica(cluster.running).status();
   await cluster.run(7_000);
   expect(cluster.replica(cluster.running).status().lastIndex).toBe(lastIndex);
+});
+
+it('the next leader finishes the removal of a route, and then forgets it', async () => {
+  const route = async (shares: readonly VersionShare[]): Promise<void> => {
+    const command = encodePolicyCommand({
+      kind: 'set',
+      ...service,
+      policy: { kind: 'route', shares, reviewAfterMs: 1 },
+    });
+    await cluster.outcome(cluster.execute(cluster.running, { kind: 'change-table', table: policyTableName, command }));
+  };
+  const state = () => cluster.member(cluster.running).replica.state;
+  const isMarked = (): boolean => storedRouteOf(must(state().view('default', 'web', 'one'), 'one')) !== undefined;
+  await route([{ version: 'v2', percent: 10 }]);
+  await cluster.until('the mark of the route', () => isMarked() || undefined, 12_000);
+  await route([]);
+  cluster.crash(await cluster.leader());
+  await cluster.until('no record', () => state().table(policyTableName).count('route') === 0 || undefined, 20_000);
+  expect(isMarked()).toBe(false);
 });

@@ -20,6 +20,7 @@ import {
 import { type DrainCommand, drainTableName, encodeDrainCommand } from '../../src/state-machine/drain-table.ts';
 import type { KeyStep } from '../../src/state-machine/key-steps.ts';
 import { encodeLockCommand, type LockCommand, lockTableName } from '../../src/state-machine/lock-table.ts';
+import { encodePolicyCommand, type PolicyCommand, policyTableName } from '../../src/state-machine/policy-table.ts';
 import type { CommandBody } from '../../src/state-machine/types.ts';
 import type { Present } from './twin-steps.ts';
 
@@ -154,6 +155,27 @@ const drains: fc.Arbitrary<DrainCommand> = fc.oneof(
   fc.record({ kind: fc.constant('expire' as const), ...service, selector, endsAtMs: fc.constantFrom(0, 10, 20) }),
 );
 
+const policies: fc.Arbitrary<PolicyCommand> = fc.oneof(
+  fc.record({
+    kind: fc.constant('set' as const),
+    ...service,
+    policy: fc.oneof(
+      fc.record({
+        kind: fc.constant('route' as const),
+        shares: fc.array(fc.record({ version: fc.constantFrom('', 'a', '1'), percent: fc.nat(100) }), { maxLength: 8 }),
+        reviewAfterMs: fc.nat(),
+      }),
+      fc.record({
+        kind: fc.constant('tls' as const),
+        trust: fc.constantFrom('', 'ca'),
+        certificate: fc.constant(''),
+        names: fc.array(fc.constant('web'), { maxLength: 4 }),
+      }),
+    ),
+  }),
+  fc.record({ kind: fc.constant('forget-route' as const), ...service }),
+);
+
 const rule: fc.Arbitrary<Rule> = fc.record({
   verbs: fc.uniqueArray(fc.constantFrom(...verbs), { maxLength: 2 }),
   kind: fc.constantFrom(...recordKinds),
@@ -195,6 +217,7 @@ export const tableSteps: fc.Arbitrary<TableStep> = fc.oneof(
   { arbitrary: keyCommands, weight: 120 },
   { arbitrary: locks, weight: 80 },
   { arbitrary: drains.map((command) => fixed(changeOf(drainTableName, encodeDrainCommand(command)))), weight: 30 },
+  { arbitrary: policies.map((command) => fixed(changeOf(policyTableName, encodePolicyCommand(command)))), weight: 20 },
   { arbitrary: access.map((command) => fixed(changeOf(accessTableName, encodeAccessCommand(command)))), weight: 30 },
   {
     arbitrary: fc

@@ -55,6 +55,7 @@ describe('MemberMetrics', () => {
       counts: () => ({ services: 2, instances: 5, leases: 3, sessions: 6 }),
       configSize: () => ({ followed: 7, bytes: 700 }),
       stateBytes: () => 1_234,
+      overdueRoutes: () => 2,
       watchCounts: () => ({
         streams: 1,
         watches: 4,
@@ -106,6 +107,7 @@ describe('MemberMetrics', () => {
       counts: () => ({ services: 0, instances: 0, leases: 0, sessions: 0 }),
       configSize: () => ({ followed: 7, bytes: 700 }),
       stateBytes: () => 1_234,
+      overdueRoutes: () => 2,
       watchCounts: () => ({
         streams: 0,
         watches: 0,

@@ -112,6 +112,28 @@ describe('the page', () => {
     await expectText('can be called: repaired');
   });
 
+  it('sets a route, shows what each version gets, and removes it', async () => {
+    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
+    for (const version of ['v1', '<b>v2']) {
+      await post('registry/register', {
+        instance: { service: 'routed', id: version, version, endpoints },
+        persistent: true,
+      });
+    }
+    await page.goto(`${url(0)}/ui/#/`);
+    await page.getByRole('link', { name: /routed/ }).click();
+    await page.getByText('Divide the calls…').click();
+    await page.getByRole('spinbutton', { name: 'Percent for <b>v2' }).fill('10');
+    await expectText("rollcall route routed '<b>v2=10'");
+    await page.getByRole('button', { name: 'Set the route' }).click();
+    await expectText('<b>v2 gets 10%');
+    await expectText('v1 gets 90%');
+    await page.getByRole('spinbutton', { name: 'Percent for <b>v2' }).fill('');
+    await page.getByRole('button', { name: 'Remove the route' }).click();
+    await page.getByRole('region', { name: 'Route' }).waitFor({ state: 'detached' });
+    for (const id of ['v1', '<b>v2']) await post('registry/deregister', { key: { service: 'routed', id } });
+  });
+
   it('shows what has changed in a setting, and rolls it back', async () => {
     await setKey('web/nginx.conf', 'gzip on;\nlisten 80;\n');
     await page.getByRole('link', { name: 'Configuration' }).click();

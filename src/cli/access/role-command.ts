@@ -78,7 +78,7 @@ function addSet(role: Command, io: CliIo): void {
     .option('--allow <verb=service>', 'what the role allows; may be repeated', collecting(parseRule))
     .option(
       '--for <identity>',
-      'who has the role: cert:NAME, token:NAME, jwt:ISSUER:SUBJECT or anonymous; may be repeated',
+      'who has the role: cert:NAME, token:NAME, jwt:ISSUER:SUBJECT, anonymous or dns; may be repeated',
       collecting((text) => text),
     )
     .addHelpText(

@@ -13,7 +13,7 @@ export type Verdict = Fields['verdict'];
 /** One problem, and what to do about it. */
 type Problem = Fields['problems'][number];
 /** The document without its fields about the leader. */
-export type ClusterHealth = Omit<Fields, 'leader' | 'term'>;
+export type ClusterHealth = Omit<Fields, 'leader' | 'notes' | 'term'>;
 
 /**
  * A state that lacks fewer committed entries counts as up to date: the members answer at different moments, and a busy

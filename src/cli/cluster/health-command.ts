@@ -10,6 +10,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { judge } from './status-command.ts';
+import { type Note, notesOf } from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -40,22 +41,28 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
       const { output, servers, serversGiven, timeoutGiven, timeoutMs } = context;
-      const found = await withClient(context, async (client) => {
+      const nowMs = new SystemClock().wallMs();
+      const [found, notes] = await withClient(context, async (client) => {
         const survey = (waitMs: number): Promise<ClusterView> => surveyCluster(client, servers, serversGiven, waitMs);
-        if (timeoutGiven) return survey(timeoutMs);
-        const first = await survey(answerMsMax);
-        return first.leader === undefined ? survey(timeoutMs) : first;
+        const first = await survey(timeoutGiven ? timeoutMs : answerMsMax);
+        const last = first.leader === undefined && !timeoutGiven ? await survey(timeoutMs) : first;
+        const signal = AbortSignal.timeout(answerMsMax);
+        return [last, last.leader === undefined ? [] : await notesOf(client, signal, nowMs)] as const;
       });
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;
-      const health = healthOf(view, servers, new SystemClock().wallMs());
+      const health = healthOf(view, servers, nowMs);
       const { leader } = view;
       if (output.format === 'json') {
-        const problems = health.problems.map((each) => ({ ...each, next: output.advice(each.next) }));
+        const advised = <T extends { readonly next: string }>(each: T): T => ({
+          ...each,
+          next: output.advice(each.next),
+        });
+        const problems = health.problems.map(advised);
         const leads = { leader: leader?.memberId ?? null, term: leader?.term ?? null };
-        await output.json('rollcall.status.v1', { ...health, ...leads, problems });
+        await output.json('rollcall.status.v1', { ...health, ...leads, problems, notes: notes.map(advised) });
         judge(context, view);
-      } else await output.lines(linesOf(output, health, leader?.memberId ?? ''));
+      } else await output.lines(linesOf(output, health, notes, leader?.memberId ?? ''));
       done(exitCodeOf[health.verdict]);
     });
 }
@@ -70,12 +77,12 @@ function withoutStrays(view: ClusterView, output: Output): ClusterView {
   return { ...view, asked: view.asked.filter((each) => !isStray(each)) };
 }
 
-function linesOf(output: Output, health: ClusterHealth, leaderId: string): string[] {
+function linesOf(output: Output, health: ClusterHealth, notes: readonly Note[], leaderId: string): string[] {
   const { services, instances, problems } = health;
   const held =
     services === null || instances === null
       ? []
       : [`${counted(services, 'service')}, ${counted(instances, 'instance')}`];
-  const told = problems.flatMap(({ message, next }) => ['', message, `  next: ${output.advice(next)}`]);
+  const told = [...problems, ...notes].flatMap(({ message, next }) => ['', message, `  next: ${output.advice(next)}`]);
   return [verdictText(health, leaderId), ...held, ...told].map(printable);
 }

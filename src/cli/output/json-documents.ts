@@ -1,7 +1,9 @@
 import * as z from 'zod';
 import { configDocuments } from './json-config.ts';
 import { lockDocuments } from './json-locks.ts';
+import { policyDocuments } from './json-policies.ts';
 import { snapshotDocuments } from './json-snapshots.ts';
+import { statusDocuments } from './json-status.ts';
 import { syncDocuments } from './json-sync.ts';
 import {
   text,
@@ -18,8 +20,10 @@ import {
   answered,
   drain,
   instanceReport,
+  known,
   selector,
   freshness,
+  watcher,
   written,
 } from './json-parts.ts';
 
@@ -136,7 +140,6 @@ const member = part('member', {
   certificateExpiresMs: count('when its certificate expires, Unix time in ms; 0: it has none').optional(),
 });
 
-const known = (what: string) => z.int().min(0).nullable().describe(`${what}; null: not known`);
 const perSecond = (what: string) => z.number().min(0).nullable().describe(what);
 
 const topMember = part('top-member', {
@@ -151,29 +154,6 @@ const topMember = part('top-member', {
   sessionStreams: known('open session streams'),
   diskFreeBytes: known('free bytes on the disk of its data'),
   uptimeMs: known('time since its start, ms'),
-});
-
-const problem = part('problem', {
-  kind: z
-    .enum([
-      'no-answer',
-      'no-leader',
-      'several-clusters',
-      'even-voters',
-      'versions-differ',
-      'silent',
-      'unheard',
-      'not-ready',
-      'fenced',
-      'behind',
-      'disk-nearly-full',
-      'writes-limited',
-      'certificate-expires',
-    ])
-    .describe('what is wrong'),
-  memberId: z.string().nullable().describe('member with the problem; null: the cluster, or not known'),
-  message: text('for people'),
-  next: text('what to do about it'),
 });
 
 const lifetime = z
@@ -328,15 +308,7 @@ export const jsonDocuments = {
     selector,
     instances: count('how many instances it covers now'),
     acknowledged: z.boolean().nullable().describe('every watcher has acknowledged it; null: without `--wait`'),
-    behind: list(
-      part('watcher', {
-        member: text('id of the member that serves it'),
-        identity: text('who it is'),
-        origin: text('its address and port'),
-        acknowledgedRevision: count('the last revision that it has acknowledged; 0: none'),
-      }),
-      'watchers that have not acknowledged it in time',
-    ),
+    behind: list(watcher, 'watchers that have not acknowledged it in time'),
     silentMembers: list(z.string(), 'members that did not answer: their watchers are unknown'),
     ...written,
   }),
@@ -368,18 +340,7 @@ export const jsonDocuments = {
     clusterId: freshness.clusterId,
     instances: list(instance, 'all matching instances, by service and id'),
   }),
-  'rollcall.status.v1': document('rollcall.status.v1', {
-    verdict: z
-      .enum(['well', 'impaired', 'down'])
-      .describe('`impaired`: it serves and has a problem; `down`: no leader with a majority answers'),
-    leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
-    term: z.int().nullable().describe('term of the leader, or null'),
-    members: count('members of the cluster, as far as known'),
-    answering: count('members that answered'),
-    services: known('services with an instance, in all namespaces'),
-    instances: known('registered instances, in all namespaces'),
-    problems: list(problem, 'empty if the cluster is well'),
-  }),
+  ...statusDocuments,
   'rollcall.cluster-status.v1': document('rollcall.cluster-status.v1', {
     leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
@@ -470,11 +431,13 @@ export const jsonDocuments = {
       .string()
       .nullable()
       .describe("where Consul's clients look; null: that port is in use, or `--port` is not the default"),
+    dns: z.string().nullable().describe('host:port of DNS; null: its port is in use'),
     directory: text('its data'),
     temporary: flag('the member removes the directory when it ends'),
   }),
   ...configDocuments,
   ...lockDocuments,
+  ...policyDocuments,
   ...syncDocuments,
   'rollcall.error.v1': document('rollcall.error.v1', {
     reason: text('one of [errors.md](errors.md#reasons), or one [above](#reasons)'),

@@ -5,6 +5,7 @@ import { checkFailures } from '../../base/check-failures.ts';
 
 export const text = (what: string) => z.string().describe(what);
 export const count = (what: string) => z.int().min(0).describe(what);
+export const known = (what: string) => z.int().min(0).nullable().describe(`${what}; null: not known`);
 export const flag = (what: string) => z.boolean().describe(what);
 export const list = <T extends z.ZodType>(item: T, what: string) => z.array(item).readonly().describe(what);
 export const part = <T extends z.ZodRawShape>(id: string, shape: T) => z.strictObject(shape).meta({ id });
@@ -68,6 +69,19 @@ const condition = part('condition', {
   drain: drain.describe('the drain that covers the instance').optional(),
 });
 
+export const watcher = part('watcher', {
+  member: text('id of the member that serves it'),
+  identity: text('who it is'),
+  origin: text('its address and port'),
+  acknowledgedRevision: count('the last revision that it has acknowledged; 0: none'),
+  obeysRoutes: flag('it has said that it obeys routes'),
+});
+
+const routeMark = part('route-mark', {
+  percent: count('of all calls: for its version if that is named, else for all unnamed versions together'),
+  named: flag('the route names its version'),
+});
+
 export const instance = part('instance', {
   namespace: text('its namespace'),
   service: text('its service'),
@@ -87,6 +101,7 @@ export const instance = part('instance', {
   condition: condition
     .describe('what members and operators say of it; absent: nothing speaks against a call')
     .optional(),
+  route: routeMark.describe('its part in the route of its service; absent: there is no route').optional(),
   incarnation: count('revision of its last registration'),
   createRevision: count('revision of the first registration of the id'),
   modifyRevision: count('revision of its last change'),

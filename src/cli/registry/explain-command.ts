@@ -106,7 +106,7 @@ function leaseText({ instance, lease }: InstanceReport): string {
 }
 
 function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
-  const { callable, condition, moreChecks, status } = instance;
+  const { callable, condition, moreChecks, route, status } = instance;
   const { drain, failingSinceMs = 0, failure } = condition ?? {};
   const isCopy = originOf(instance.metadata) !== undefined;
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
@@ -117,12 +117,15 @@ function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
     ...(failure === undefined
       ? []
       : [`${what} for ${formatAge(Math.max(0, nowMs - failingSinceMs))}: ${failureText(failure)}`]),
+    ...(route === undefined
+      ? []
+      : [`the route gives ${route.named ? 'its version' : 'unnamed versions'} ${route.percent}%`]),
     ...checks.flatMap(({ failure: last, member, refused }) => {
       if (refused !== '') return [`${member} does not check it: ${refused}`];
       return last === undefined || last === failure ? [] : [`last check of ${member}: ${failureText(last)}`];
     }),
   ];
-  if (reasons.length > 0 || callable) return reasons.join('; ');
+  if (reasons.length > Number(route !== undefined) || callable) return reasons.join('; ');
   if (isCopy || instance.consul !== undefined) return 'another instance was registered at its address and port';
   return `for a reason that this version does not know (${stateText(instance)})`;
 }

@@ -67,7 +67,8 @@ async function show(client: RollcallClient, context: CliContext, service: string
   }
   if (found.endpoints.length === 0) throw await nothingToCall(client, context, service, answer, flags);
   if (found.degraded) {
-    output.message(`all instances of ${service} fail their checks; see \`rollcall explain ${service}\``);
+    const which = found.callable === 0 ? 'all instances' : 'the versions with most of the calls';
+    output.message(`${which} of ${service} fail their checks; see \`rollcall explain ${service}\``);
   }
 }
 

@@ -1,3 +1,5 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
@@ -28,6 +30,7 @@ const devPort = 7400;
 const devPortMax = 65_533;
 /** Where Consul's clients look without any setting. */
 const consulPort = 8500;
+const dnsPort = 7453;
 
 /** The default times in fewer ticks: a single member needs no others, and each tick wakes an idle process. */
 const idleTicks = { tickMs: 100, heartbeatTicks: 1, electionTicksMin: 5, electionTicksMax: 10 };
@@ -44,7 +47,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     .option(
       '--port <number>',
       'port for clients; the next three are for peers, HTTP and the page for browsers; 0: any free ports. With the ' +
-        `default, the member also answers Consul's clients at port ${consulPort}`,
+        `default, the member also answers Consul's clients at port ${consulPort}, and DNS at port ${dnsPort}`,
       parsePort,
       devPort,
     )
@@ -82,7 +85,7 @@ function settingsOf(dataDirectory: string, ports: Ports): object {
     memberId: 'dev',
     dataDirectory,
     initialMembers: [{ id: 'dev', peer, client }],
-    listen: { client, peer, http, web },
+    listen: { client, peer, http, web, dns: ports.dns === undefined ? '' : `${loopback}:${ports.dns}` },
     log: { level: 'warn' },
     // So that everything can be tried.
     auth: { administrators: ['anonymous'] },
@@ -92,12 +95,12 @@ function settingsOf(dataDirectory: string, ports: Ports): object {
 
 function tellReady(
   { io, output }: CliContext,
-  { clientAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
+  { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
   directory: string,
   temporary: boolean,
 ): void {
   if (output.format === 'json') {
-    const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null };
+    const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null, dns: dnsAddress ?? null };
     const addresses = { server: clientAddress, http: httpAddress, ...web };
     void output.json('rollcall.dev.v1', { ...addresses, directory, temporary });
     return;
@@ -108,6 +111,7 @@ function tellReady(
     `metrics, health  http://${httpAddress}/metrics  http://${httpAddress}/healthz`,
     ...(webAddress === undefined ? [] : [`page             http://${webAddress}/ui/`]),
     ...(furtherWebAddress === undefined ? [] : [`Consul's clients http://${furtherWebAddress}`]),
+    ...(dnsAddress === undefined ? [] : [`DNS              ${dnsAddress}`]),
     `data             ${directory}${temporary ? ' (removed at the end)' : ''}`,
     '',
     'Try, in another terminal:',
@@ -150,6 +154,8 @@ interface Ports {
   readonly row: readonly [number, number, number, number | undefined];
   /** Undefined: it is in use, or another member may want it. */
   readonly consul: number | undefined;
+  /** Undefined: it is in use. 0: any free port. */
+  readonly dns: number | undefined;
 }
 
 /** Checks the ports first: a member that cannot listen reports it late and less clearly. */
@@ -167,12 +173,31 @@ async function takenPorts(first: number, { output }: CliContext): Promise<Ports>
     if (wantedConsul.length > 0 && consul === undefined) {
       output.message(`port ${consulPort} is in use: Consul's clients need the address of this member`);
     }
-    return { row: [client.port, peer.port, http.port, web?.port], consul: consul?.port };
+    return {
+      row: [client.port, peer.port, http.port, web?.port],
+      consul: consul?.port,
+      dns: await takenDnsPort(first, output),
+    };
   }
   const busy = wanted.filter((_, i) => probes[i] === undefined);
   const what = busy.length === 1 ? `port ${busy[0]} is` : `ports ${busy.join(', ')} are`;
   const hint = 'stop the program that listens there (another `rollcall dev`?), or use free ports: --port 0';
   throw new CliError(exitCodes.other, `${loopback}: ${what} in use`, hint, { reason: 'PORT_IN_USE' });
+}
+
+async function takenDnsPort(first: number, output: CliContext['output']): Promise<number | undefined> {
+  if (first !== devPort) return 0;
+  const udp = createSocket('udp4');
+  const isBound = await once(udp.bind(dnsPort, loopback), 'listening').then(
+    () => true,
+    () => false,
+  );
+  await once(udp.close(), 'close');
+  const tcp = await probe(dnsPort);
+  await tcp?.release();
+  if (isBound && tcp !== undefined) return dnsPort;
+  output.message(`port ${dnsPort} is in use: there is no DNS`);
+  return undefined;
 }
 
 interface Probe {

@@ -19,6 +19,8 @@ export const methods = {
   explain: '/rollcall.v1.Traffic/Explain',
   drain: '/rollcall.v1.Traffic/Drain',
   undrain: '/rollcall.v1.Traffic/Undrain',
+  setPolicy: '/rollcall.v1.Traffic/SetPolicy',
+  listPolicies: '/rollcall.v1.Traffic/ListPolicies',
   listWatchers: '/rollcall.v1.Traffic/ListWatchers',
   reportHealth: '/rollcall.v1.Traffic/ReportHealth',
   getConfig: '/rollcall.v1.Config/Get',

@@ -70,8 +70,8 @@ export class ChannelResolver implements experimental.Resolver {
     this.#leave = undefined;
   }
 
-  #tell({ endpoints, problem }: News, chooser?: Chooser): void {
-    const { hasChooser } = this.#parts;
+  #tell({ endpoints, isRouted = false, problem }: News, chooser?: Chooser): void {
+    const hasChooser = this.#parts.hasChooser || isRouted;
     const called = hasChooser ? endpoints : calledInTurn(endpoints);
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
     const config = serviceConfig(this.#programConfig, { problem, childPolicy });

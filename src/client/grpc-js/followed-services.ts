@@ -14,6 +14,8 @@ export interface News {
   readonly endpoints: readonly ResolvedEndpoint[];
   /** Why there are none; '': there is one. */
   readonly problem: string;
+  /** The endpoints must not be called in turn. Default: they may. */
+  readonly isRouted?: boolean;
 }
 
 type Listener = (news: News) => void;
@@ -122,8 +124,8 @@ export class FollowedService implements Chooser {
 
   #look(): void {
     this.#patience.cancel();
-    const { endpoints } = this.#resolver;
-    this.#tell({ endpoints, problem: endpoints.length === 0 ? this.#resolver.noInstance().message : '' });
+    const { endpoints, isRouted } = this.#resolver;
+    this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.#resolver.noInstance().message : '' });
   }
 
   /** During an outage, calls go on to the instances that are known. */
@@ -139,8 +141,8 @@ export class FollowedService implements Chooser {
 }
 
 /** Most changes of instances do not concern connections. */
-function isSame(old: News, { endpoints, problem }: News): boolean {
-  if (old.problem !== problem || old.endpoints.length !== endpoints.length) return false;
+function isSame(old: News, { endpoints, isRouted, problem }: News): boolean {
+  if (old.problem !== problem || old.isRouted !== isRouted || old.endpoints.length !== endpoints.length) return false;
   return endpoints.every((endpoint, i) => {
     const before = old.endpoints[i];
     return (['id', 'address', 'port', 'weight'] as const).every((field) => before?.[field] === endpoint[field]);

@@ -13,13 +13,15 @@ export function choosableOf(
   instance: Instance,
   { address, port }: Endpoint,
 ): Choosable & Pick<Endpoint, 'address' | 'port'> {
-  const { condition, consul, id, incarnation, metadata, weight, zone } = instance;
+  const { condition, consul, id, incarnation, metadata, route, version, weight, zone } = instance;
   return {
     id,
     address,
     port,
     weight,
     zone,
+    version,
+    route,
     status: instance.status === 'up' ? status.up : status.other,
     failure: condition?.failure === undefined ? 0 : 1,
     drained: condition?.drain !== undefined,

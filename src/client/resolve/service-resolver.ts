@@ -1,12 +1,14 @@
 import { setMaxListeners } from 'node:events';
-import { Balancer, type Outcome } from '../../balance/balancer.ts';
-import { callableSet, type Choosable, chooseInstances } from '../../base/choose-instances.ts';
+import type { Outcome } from '../../balance/balancer.ts';
+import { RoutedBalancer } from '../../balance/routed-balancer.ts';
+import { callableSet, type Choosable } from '../../base/choose-instances.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
 import { checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
+import { type Called, calledParts } from './called-parts.ts';
 import { choosableOf } from './choosable.ts';
 import type { FetchOptions, PickedEndpoint, PickOptions, ResolverOptions } from './resolver-types.ts';
 import { ServiceFetch } from './service-fetch.ts';
@@ -21,7 +23,7 @@ export interface ResolverParts {
 }
 
 /** An instance with the endpoint that callers want. */
-interface Candidate extends Omit<Choosable, 'address' | 'port'>, ResolvedEndpoint {
+interface Candidate extends Omit<Choosable, 'address' | 'port' | 'version'>, ResolvedEndpoint {
   readonly incarnation: number;
   readonly instance: Instance;
 }
@@ -36,7 +38,7 @@ export class ServiceResolver {
   readonly service: string;
   readonly #options: ResolverOptions;
   readonly #parts: ResolverParts;
-  readonly #balancer: Balancer<Candidate>;
+  readonly #balancer: RoutedBalancer<Called<Candidate>>;
   readonly #fetch = new ServiceFetch(this);
   /** Those with a suitable endpoint, callable or not, by their ids. */
   readonly #candidates = new Map<string, Candidate>();
@@ -52,6 +54,7 @@ export class ServiceResolver {
   #failure: ClientError | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
   #degraded = false;
+  #isRouted = false;
   #closed = false;
   readonly #close = (): void => this.close();
 
@@ -71,7 +74,7 @@ export class ServiceResolver {
     const { random } = parts;
     const roll = (): number => random.below('pick', rollRange) / rollRange;
     this.#caller = caller ?? `${roll()}`;
-    this.#balancer = new Balancer({ policy, zone, slowStartMs }, roll);
+    this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs }, roll);
     this.#ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
@@ -113,7 +116,7 @@ export class ServiceResolver {
    */
   choose(options: PickOptions): ResolvedEndpoint | undefined {
     const picked = this.#balancer.pick(this.#parts.clock.monotonicMs(), options);
-    return picked && endpointOf(picked);
+    return picked && endpointOf(picked.instance);
   }
 
   /** @internal */
@@ -153,7 +156,15 @@ export class ServiceResolver {
     return [...this.#candidates.values()].map((each) => ({ ...endpointOf(each), instance: each.instance }));
   }
 
-  /** No instance is callable: these are the ones that only a failing check keeps out. */
+  /**
+   * Calls must be chosen by `choose`, not spread evenly over `endpoints`.
+   * @internal
+   */
+  get isRouted(): boolean {
+    return this.#isRouted;
+  }
+
+  /** It calls instances that only a failing check keeps out: no other is callable, or too few for the route. */
   get degraded(): boolean {
     return this.#degraded;
   }
@@ -194,6 +205,7 @@ export class ServiceResolver {
       service: this.service,
       namespace,
       filter,
+      obeysRoutes: true,
       onChange: (changes) => this.#changed(set, changes),
       onFailed: (error) => this.#failed(error),
       onInterrupted: (error) => {
@@ -238,12 +250,11 @@ export class ServiceResolver {
     const { limit, zone = '' } = this.#options;
     const all = [...this.#candidates.values()];
     const set = callableSet(all);
-    const chosen =
-      limit === undefined ? set.instances : chooseInstances(set, { zone, seed: this.#caller, countMax: limit });
+    const parts = calledParts(set, all, { zone, seed: this.#caller, limit });
     this.#degraded = set.degraded;
-    this.#endpoints = chosen.map(endpointOf);
-    const near = limit === undefined && zone !== '' ? all.filter((each) => each.zone === zone).length : 0;
-    this.#balancer.update(chosen, this.#parts.clock.monotonicMs(), near);
+    this.#isRouted = set.instances.some(({ route }) => route !== undefined);
+    this.#endpoints = parts.flatMap(({ targets }) => targets.map(({ instance }) => endpointOf(instance)));
+    this.#balancer.update(parts, this.#parts.clock.monotonicMs());
   }
 
   #failed(error: ClientError): void {

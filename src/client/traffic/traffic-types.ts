@@ -126,7 +126,7 @@ export interface Resolved {
   readonly header: Header;
   /** One per instance, the best first. */
   readonly endpoints: readonly ResolvedEndpoint[];
-  /** No instance is callable: these are the ones that only a failing check keeps out. */
+  /** It has instances that only a failing check keeps out: no other is callable, or too few for the route. */
   readonly degraded: boolean;
   /** False if the service is unknown: it has no instances, and the history has none either. */
   readonly known: boolean;
@@ -213,6 +213,8 @@ export interface Watcher {
   readonly origin: string;
   /** The last revision that it has acknowledged; 0: none. */
   readonly acknowledgedRevision: number;
+  /** It has said that it obeys routes. */
+  readonly obeysRoutes: boolean;
 }
 
 export interface WatchersListed {

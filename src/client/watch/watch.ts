@@ -208,6 +208,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
       clusterId: this.#clusterId,
       consistency: toConsistency(consistency),
       once: once ?? false,
+      ...(this.#options.obeysRoutes === true && { obeysRoutes: true }),
       progressIntervalMs: this.quietMs,
     };
   }

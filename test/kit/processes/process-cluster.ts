@@ -13,6 +13,8 @@ export interface MemberPlan {
   readonly http: number;
   /** Undefined: it does not listen there. */
   readonly web?: number | undefined;
+  /** The same. */
+  readonly dns?: number | undefined;
   /** A configuration file that is there already; without it one is written into the cluster's directory. */
   readonly configuration?: string;
 }
@@ -258,6 +260,7 @@ export class ProcessCluster {
       `  peer: 127.0.0.1:${own.peer}`,
       `  http: 127.0.0.1:${own.http}`,
       own.web === undefined ? '' : `  web: 127.0.0.1:${own.web}`,
+      own.dns === undefined ? '' : `  dns: 127.0.0.1:${own.dns}`,
       typeof extra === 'string' ? extra : (extra.get(own.id) ?? ''),
     ].join('\n');
   }

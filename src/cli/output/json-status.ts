@@ -1,0 +1,49 @@
+import * as z from 'zod';
+import { count, document, known, list, part, text } from './json-parts.ts';
+
+// What `rollcall status` prints with `--output json`.
+
+const problem = part('problem', {
+  kind: z
+    .enum([
+      'no-answer',
+      'no-leader',
+      'several-clusters',
+      'even-voters',
+      'versions-differ',
+      'silent',
+      'unheard',
+      'not-ready',
+      'fenced',
+      'behind',
+      'disk-nearly-full',
+      'writes-limited',
+      'certificate-expires',
+    ])
+    .describe('what is wrong'),
+  memberId: z.string().nullable().describe('member with the problem; null: the cluster, or not known'),
+  message: text('for people'),
+  next: text('what to do about it'),
+});
+
+const note = part('note', {
+  kind: z.enum(['route-overdue']).describe('what it is about'),
+  message: text('for people'),
+  next: text('what to do about it'),
+});
+
+export const statusDocuments = {
+  'rollcall.status.v1': document('rollcall.status.v1', {
+    verdict: z
+      .enum(['well', 'impaired', 'down'])
+      .describe('`impaired`: it serves and has a problem; `down`: no leader with a majority answers'),
+    leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
+    term: z.int().nullable().describe('term of the leader, or null'),
+    members: count('members of the cluster, as far as known'),
+    answering: count('members that answered'),
+    services: known('services with an instance, in all namespaces'),
+    instances: known('registered instances, in all namespaces'),
+    problems: list(problem, 'empty if the cluster is well'),
+    notes: list(note, 'what to look at besides; they change neither verdict nor exit code'),
+  }),
+} as const;

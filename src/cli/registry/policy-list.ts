@@ -1,0 +1,50 @@
+import { SystemClock } from '../../base/system-clock.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
+import type { CliContext } from '../context.ts';
+import { tableLines } from '../output/output.ts';
+import { orderedText } from '../output/route-text.ts';
+import { writtenBy } from '../output/written-by.ts';
+
+/** One kind of policy, as its command shows it. */
+export interface PolicyKind {
+  /** For people. */
+  readonly noun: string;
+  /** What a policy orders; '': it was removed. Undefined: it is of another kind. */
+  readonly textOf: (policy: TrafficPolicy) => string | undefined;
+}
+
+/** Prints the policies of one kind: of one service, its history, or of all services if `service` is undefined. */
+export async function showPolicies(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  { noun, textOf }: PolicyKind,
+  { history = false, service }: { readonly service: string | undefined; readonly history?: boolean | undefined },
+): Promise<void> {
+  const { header, policies: all } = await client.listPolicies({ namespace, service, history });
+  const policies = all.filter((policy) => textOf(policy) !== undefined);
+  if (output.format === 'json') return output.json('rollcall.policies.v1', { policies, ...header });
+  if (policies.length === 0) return output.message(`${service ?? 'no service'} has ${service ? 'no' : 'a'} ${noun}`);
+  const nowMs = new SystemClock().wallMs();
+  const rows = policies.map((policy) => [serviceText(policy), textOf(policy) || 'removed', orderedText(policy, nowMs)]);
+  await output.lines(tableLines(['SERVICE', noun.toUpperCase(), 'ORDERED'], rows));
+}
+
+/** Prints the answer to an order. @param what What is in force now; '': the policy was removed. */
+export async function showPolicySet(
+  { namespace, output }: CliContext,
+  { noun }: PolicyKind,
+  { service, what }: { readonly service: string; readonly what: string },
+  { existed, header }: PolicySet,
+): Promise<void> {
+  if (output.format === 'json') {
+    await output.json('rollcall.policy-set.v1', { namespace, service, existed, ...writtenBy(header) });
+  } else if (what !== '') await output.lines([`set the ${noun} of ${service} to ${what}: revision ${header.revision}`]);
+  else if (existed) await output.lines([`removed the ${noun} of ${service}: revision ${header.revision}`]);
+  else output.message(`${service} had no ${noun}; nothing changed`);
+}
+
+/** `web`, or `shop/web`. */
+export function serviceText({ namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>): string {
+  return namespace === 'default' ? service : `${namespace}/${service}`;
+}

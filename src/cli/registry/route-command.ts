@@ -1,0 +1,142 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { durationOf } from '../../base/duration.ts';
+import { printable } from '../../base/printable.ts';
+import { SystemClock } from '../../base/system-clock.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { choosableOf } from '../../client/resolve/choosable.ts';
+import type { Route } from '../../client/types.ts';
+import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { tableLines } from '../output/output.ts';
+import { counted } from '../output/render.ts';
+import { orderedText, reviewText, shareText, shareWords, versionCalls } from '../output/route-text.ts';
+import { watcherText } from './acknowledgement.ts';
+import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+
+const examples = `
+Examples:
+  rollcall route web v2=10 --reason "new prices"
+  rollcall route web 1.4.0=0 1.5.0=100 --review 2d
+  rollcall route web
+  rollcall route web --history
+  rollcall route web --remove`;
+
+interface RouteFlags {
+  readonly reason?: string;
+  readonly review?: number;
+  readonly remove?: true;
+  readonly history?: true;
+}
+
+const routes: PolicyKind = { noun: 'route', textOf: ({ route }) => route && shareWords(route).join(' ') };
+/** Watchers that are named; the rest are counted. */
+const namedMax = 10;
+
+export function addRouteCommand(program: Command, io: CliIo): void {
+  const route = program
+    .command('route [service] [shares...]')
+    .summary('give versions a part of the calls')
+    .description(
+      'Gives each version of VERSION=PERCENT its part of the calls; all other versions share the rest. Replaces the ' +
+        'route of the service, and prints what each version gets now. Without shares, shows the route; without a ' +
+        'service, lists all routes.',
+    )
+    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .option(
+      '--review <when>',
+      'report the route after this time or date, e.g. 2d or 2031-05-17; default 7d',
+      parseReview,
+    )
+    .addOption(new Option('--remove', 'remove the route').conflicts(['review', 'history']))
+    .addOption(new Option('--history', 'show the earlier routes').conflicts(['review', 'reason']))
+    .addHelpText('after', examples)
+    .action(async (service: string | undefined, words: readonly string[], flags: RouteFlags) => {
+      const context = contextOf(route, io);
+      const shares = words.map(shareOf);
+      checkUsage(service, shares, flags);
+      await withAnswers(context, async (client) => {
+        const { history, remove } = flags;
+        if (service === undefined || history) return showPolicies(client, context, routes, { service, history });
+        if (shares.length === 0 && !remove) return showRoute(client, context, service);
+        return change(client, context, { service, shares, ...flags });
+      });
+    });
+}
+
+function checkUsage(service: string | undefined, { length }: Route['shares'], flags: RouteFlags): void {
+  const { history, reason, remove, review } = flags;
+  const refuse = (message: string): never => {
+    throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10`');
+  };
+  if (service === undefined ? (history ?? remove) : service.includes('=')) refuse('the service is missing');
+  if (length > 0 && (history ?? remove)) refuse(`shares do not go with --${history ? 'history' : 'remove'}`);
+  if (length === 0 && !remove && (reason ?? review) !== undefined) refuse('the shares of the versions are missing');
+}
+
+function shareOf(word: string): Route['shares'][number] {
+  const [, version, percent] = /^(.+)=(\d{1,3})%?$/s.exec(word) ?? [];
+  if (version !== undefined && Number(percent) <= 100) return { version, percent: Number(percent) };
+  const hint = 'write VERSION=PERCENT with a whole number from 0 to 100, e.g. v2=10';
+  throw new CliError(exitCodes.usage, `"${word}" is no share of a version`, hint, { field: 'shares' });
+}
+
+function parseReview(text: string): number {
+  const dateMs = /^\d{4}-\d\d-\d\d$/.test(text) ? Date.parse(text) - new SystemClock().wallMs() : undefined;
+  const ms = dateMs ?? durationOf(text) ?? Number.NaN;
+  if (ms >= 1_000) return Math.round(ms);
+  throw new InvalidArgumentError(`"${text}" is no time from now; write e.g. 12h, 7d, or a later day as YYYY-MM-DD.`);
+}
+
+async function change(
+  client: RollcallClient,
+  context: CliContext,
+  { reason, review, service, shares }: RouteFlags & Route & { readonly service: string },
+): Promise<void> {
+  const { namespace, output } = context;
+  const route = shares.length === 0 ? null : { shares, reviewAfterMs: review };
+  const set = await client.setPolicy(service, { namespace, route, reason });
+  await showPolicySet(context, routes, { service, what: printable(shareWords({ shares }).join(' ')) }, set);
+  if (route === null || output.format === 'json') return;
+  try {
+    await showRoute(client, context, service);
+  } catch (error) {
+    // The order stands, and whoever may give it need not be allowed to read.
+    if (!(error instanceof ClientError)) throw error;
+  }
+}
+
+async function showRoute(client: RollcallClient, { namespace, output }: CliContext, service: string): Promise<void> {
+  const { header, policies } = await client.listPolicies({ namespace, service });
+  const policy = policies.find(({ route }) => route !== undefined) ?? null;
+  const { instances } = await client.discover({ namespace, service });
+  const choosable = instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main)));
+  const versions = versionCalls(policy?.route?.shares ?? [], choosable);
+  const watchers = policy === null ? [] : (await client.listWatchers(service, { namespace })).watchers;
+  const disobeying = watchers.filter(({ obeysRoutes }) => !obeysRoutes);
+  if (output.format === 'json') {
+    return output.json('rollcall.route.v1', { namespace, service, policy, versions, disobeying, ...header });
+  }
+  const nowMs = new SystemClock().wallMs();
+  const rows = versions.map(({ callable, percent, registered, share, version }) => {
+    const ordered = percent === null ? (policy === null ? '' : 'the rest') : `${percent}%`;
+    return [version || '(none)', ordered, shareText(share), `${callable} of ${registered}`];
+  });
+  await output.lines([
+    printable(
+      policy
+        ? `${service}: routed ${orderedText(policy, nowMs)}; ${reviewText(policy, nowMs)}`
+        : `${service}: no route`,
+    ),
+    ...(rows.length === 0 ? [] : tableLines(['VERSION', 'ROUTE', 'GETS NOW', 'CALLABLE'], rows)),
+  ]);
+  for (const { percent, share, version } of versions) {
+    if (share === 0 && (percent ?? 0) > 0)
+      output.message(`${version} has no callable instance: the others get its calls`);
+    if (share > 0 && percent === 0)
+      output.message(`${version} gets calls all the same: no other version can be called`);
+  }
+  if (disobeying.length === 0) return;
+  output.message(`${counted(disobeying.length, 'watcher')} may ignore the route, as older clients do:`);
+  for (const watcher of disobeying.slice(0, namedMax)) output.message(`  ${watcherText(watcher)}`);
+}

@@ -1,0 +1,65 @@
+import { type Command, Option } from 'commander';
+import type { ServiceTls } from '../../client/types.ts';
+import { type CliIo, contextOf, withAnswers } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { collecting, single } from '../values.ts';
+import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+
+const examples = `
+Examples:
+  rollcall secure web --trust services-ca --name web.example.com
+  rollcall secure web --trust services-ca --certificate own --name spiffe://example.com/web
+  rollcall secure web --remove
+  rollcall secure`;
+
+interface SecureFlags {
+  readonly trust?: string;
+  readonly certificate?: string;
+  readonly name?: readonly string[];
+  readonly reason?: string;
+  readonly remove?: true;
+  readonly history?: true;
+}
+
+const secrets: PolicyKind = { noun: 'TLS policy', textOf: ({ tls }) => tls && tlsText(tls) };
+
+export function addSecureCommand(program: Command, io: CliIo): void {
+  const secure = program
+    .command('secure [service]')
+    .summary('make Envoy and xDS clients call with TLS')
+    .description(
+      'Names the secrets with which Envoy and proxyless gRPC clients call a service. The bootstrap of each caller ' +
+        'defines them: Rollcall holds no key of a service. Without options, shows what is in force.',
+    )
+    .option('--trust <secret>', 'the authority that has signed the certificates of the instances', single)
+    .option('--certificate <secret>', 'the certificate that callers show; default: none', single)
+    .option('--name <name>', 'DNS name or URI that an instance must have; repeat it for several', collecting(String))
+    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .addOption(new Option('--remove', 'call without TLS again').conflicts(['trust', 'certificate', 'name']))
+    .addOption(new Option('--history', 'show the earlier orders').conflicts(['trust', 'remove']))
+    .addHelpText('after', examples)
+    .action(async (service: string | undefined, flags: SecureFlags) => {
+      const context = contextOf(secure, io);
+      const { certificate, history, name: names, reason, remove, trust } = flags;
+      const isChange = [certificate, names, reason, remove, trust].some((given) => given !== undefined);
+      const missing =
+        service === undefined ? (isChange || history) && 'the service' : isChange && !remove && !trust && '--trust';
+      if (missing)
+        throw new CliError(exitCodes.usage, `${missing} is missing`, 'write e.g. `rollcall secure web --trust ca`');
+      await withAnswers(context, async (client) => {
+        if (service === undefined || !isChange) return showPolicies(client, context, secrets, { service, history });
+        const tls = trust === undefined ? null : { trust, certificate, names };
+        const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });
+        await showPolicySet(context, secrets, { service, what: tls === null ? '' : tlsText(tls) }, set);
+        if (tls === null || names !== undefined) return;
+        context.output.message(`without --name, every certificate of ${trust} passes for ${service}`);
+      });
+    });
+}
+
+function tlsText({ certificate = '', names = [], trust }: ServiceTls): string {
+  const parts = { trust, certificate, name: names.join(' or ') };
+  return Object.entries(parts)
+    .flatMap(([what, value]) => (value === '' ? [] : [`${what} ${value}`]))
+    .join(', ');
+}

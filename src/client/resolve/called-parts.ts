@@ -1,0 +1,43 @@
+import type { Target } from '../../balance/balancer.ts';
+import type { TargetPart } from '../../balance/routed-balancer.ts';
+import { type CallableSet, type Choosable, chooseFrom, subsetWeights } from '../../base/choose-instances.ts';
+import { routeParts } from '../../base/route-parts.ts';
+
+/** An instance as the balancer sees it. */
+export interface Called<Instance> extends Target {
+  readonly instance: Instance;
+}
+
+export interface CallerWish {
+  readonly zone: string;
+  /** Decides which instances a caller with a limit gets. */
+  readonly seed: string;
+  /** Undefined: all instances are called. */
+  readonly limit: number | undefined;
+}
+
+/**
+ * The instances that one caller calls, by the parts of their route. Under a limit, each part keeps at least one.
+ *
+ * @param all Also those that cannot be called.
+ */
+export function calledParts<Instance extends Choosable & { readonly incarnation: number }>(
+  set: CallableSet<Instance>,
+  all: readonly Instance[],
+  { limit, seed, zone }: CallerWish,
+): TargetPart<Called<Instance>>[] {
+  const near = limit === undefined && zone !== '' ? routeParts(all.filter((each) => each.zone === zone)) : [];
+  return set.parts.map(({ instances, share, version }) => {
+    const countMax = Math.max(1, Math.floor(((limit ?? 0) * instances.length) / Math.max(1, set.instances.length)));
+    const chosen = limit === undefined ? instances : chooseFrom(instances, { zone, seed, countMax });
+    // The choice prefers the caller's zone, so the subset stands for that zone if it has no other instances.
+    const isNear = zone !== '' && chosen.every((each) => each.zone === zone);
+    const weightOf = subsetWeights(isNear ? instances.filter((each) => each.zone === zone) : instances, chosen.length);
+    const targets = chosen.map((instance) => {
+      const { id, incarnation, zone: own } = instance;
+      return { id, incarnation, zone: own, weight: weightOf(instance), instance };
+    });
+    const nearRegistered = near.find((part) => part.version === version)?.instances.length ?? 0;
+    return { name: version, share, targets, nearRegistered };
+  });
+}

@@ -1,0 +1,67 @@
+import type { CallOptions, Consistency, Header } from '../types.ts';
+
+export type { RouteMark } from '../../base/route-parts.ts';
+
+/** Gives the named versions their percentages of the calls to a service. All other versions share the rest. */
+export interface Route {
+  /** At most 8, with at most 100 percent together. */
+  readonly shares: readonly { readonly version: string; readonly percent: number }[];
+  /** After this time the route is reported as overdue, and stays in force. 1,000 to a year; default 7 days. */
+  readonly reviewAfterMs?: number | undefined;
+}
+
+/** Names the secrets with which Envoy and proxyless gRPC clients reach a service. Their bootstraps define them. */
+export interface ServiceTls {
+  /** The authority that has signed the certificates of the instances. */
+  readonly trust: string;
+  /** The certificate of the caller. Default: it shows none. */
+  readonly certificate?: string | undefined;
+  /** The certificate of an instance must have one of these names; at most 4. Default: any name. */
+  readonly names?: readonly string[] | undefined;
+}
+
+/** Give exactly one policy. `null` removes it. */
+export interface SetPolicyOptions extends CallOptions {
+  /** Default `default`. */
+  readonly namespace?: string | undefined;
+  readonly route?: Route | null | undefined;
+  readonly tls?: ServiceTls | null | undefined;
+  /** Why; at most 256 bytes. */
+  readonly reason?: string | undefined;
+}
+
+export interface PolicySet {
+  /** Watchers that have acknowledged its revision know the route. */
+  readonly header: Header;
+  /** The service had a policy of this kind before. */
+  readonly existed: boolean;
+}
+
+export interface ListPoliciesOptions extends CallOptions {
+  /** Of `service`. Default `default`. */
+  readonly namespace?: string | undefined;
+  /** Default: all services of all namespaces that you may read. */
+  readonly service?: string | undefined;
+  /** Needs `service`: the last 100 orders for it, the latest first. A removal is an empty policy. */
+  readonly history?: boolean | undefined;
+  readonly consistency?: Consistency | undefined;
+  readonly minRevision?: number | undefined;
+}
+
+/** One policy of a service, with who has ordered it. It has none of these kinds if it is of a newer version. */
+export interface TrafficPolicy {
+  readonly namespace: string;
+  readonly service: string;
+  readonly route?: Route & { readonly reviewAfterMs: number };
+  readonly tls?: { readonly trust: string; readonly certificate: string; readonly names: readonly string[] };
+  readonly identity: string;
+  readonly reason: string;
+  /** Unix ms. */
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+export interface PoliciesListed {
+  readonly header: Header;
+  readonly policies: readonly TrafficPolicy[];
+}

@@ -1,0 +1,134 @@
+import { type NamedService, queryOf, serviceOfLabels, serviceOfPath } from '../api/service-names.ts';
+import type { ServiceSet } from '../api/service-sets.ts';
+import type { ServiceView } from '../api/service-view.ts';
+import { RollcallError } from '../base/errors.ts';
+import type { Random } from '../base/random.ts';
+import type { Replica } from '../replica/types.ts';
+import type { GivenAnswers } from './given-answers.ts';
+import { type Query, recordTypes, type ResponseCode } from './query.ts';
+import { DnsResponse } from './response.ts';
+import { ServiceRecords } from './service-records.ts';
+
+export interface AnswererOptions {
+  readonly replica: Pick<Replica, 'ageMs' | 'state'>;
+  readonly view: Pick<ServiceView, 'of'>;
+  readonly given: Pick<GivenAnswers, 'note'>;
+  readonly random: Random;
+  readonly clusterName: string;
+  readonly domains: readonly string[];
+  readonly ttlSeconds: number;
+}
+
+export interface DnsAnswer {
+  readonly code: ResponseCode;
+  readonly bytes: Buffer;
+}
+
+/** How a query has come. */
+export interface Asker {
+  readonly address: string;
+  readonly isTcp: boolean;
+}
+
+/** A member that has heard no leader for so long does not say that a name is unknown. */
+const staleMs = 15_000;
+const plainUdpBytes = 512;
+/** HAProxy asks for this much, and never changes to TCP. */
+const udpBytesMax = 8_192;
+const tcpBytesMax = 65_535;
+/** Labels that say what a name means. */
+const markers: ReadonlySet<string> = new Set(['service', 'svc', 'addr', 'ns', 'dc']);
+
+/** Answers queries for the domains of this member from its applied state. It never asks another server. */
+export class DnsAnswerer {
+  readonly #options: AnswererOptions;
+  /** The longest first. */
+  readonly #domains: readonly (readonly string[])[];
+  readonly #records = new WeakMap<ServiceSet, ServiceRecords>();
+
+  constructor(options: AnswererOptions) {
+    this.#options = options;
+    const domains = options.domains.map((domain) => domain.toLowerCase().replace(/\.$/, '').split('.'));
+    this.#domains = domains.sort((a, b) => b.length - a.length);
+  }
+
+  answer(query: Query, asker: Asker): DnsAnswer {
+    const { ednsBytes = plainUdpBytes, labels, problem } = query;
+    const domainLabels = this.#domains.find((domain) => endsWith(labels, domain))?.length ?? 0;
+    const bytesMax = asker.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
+    const response = new DnsResponse(query, { bytesMax, domainLabels, ttlSeconds: this.#options.ttlSeconds });
+    if (problem !== undefined || domainLabels === 0) return finished(response, problem ?? 'REFUSED');
+    try {
+      return this.#ofName(response, query, labels.slice(0, -domainLabels), asker);
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      return finished(response, error.reason === 'PERMISSION_DENIED' ? 'REFUSED' : 'SERVFAIL');
+    }
+  }
+
+  /** An answer without records. @param isCut Tells the client to ask again over TCP. */
+  refusal(query: Query, isCut: boolean): DnsAnswer {
+    const response = new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 });
+    return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
+  }
+
+  /** @param labels Without the domain. */
+  #ofName(response: DnsResponse, query: Query, labels: readonly string[], asker: Asker): DnsAnswer {
+    const [first = '', second] = labels;
+    if (labels.length === 0 && query.type === recordTypes.soa) {
+      response.addAuthority(this.#options.replica.state.position.revision, true);
+    } else if (second === 'addr' && labels.length <= 3 && /^(?:[0-9a-f]{8}|[0-9a-f]{32})$/.test(first)) {
+      const wanted = first.length === 8 ? recordTypes.a : recordTypes.aaaa;
+      if (query.type === wanted || query.type === recordTypes.any) response.addAddress(Buffer.from(first, 'hex'));
+    } else if (labels.some((label) => /[./]/.test(label))) {
+      return this.#unknown(response);
+    } else if (!this.#leadsOn(labels)) {
+      const named = labels.length === 1 ? serviceOfPath(first) : serviceOfLabels(labels);
+      return named === undefined ? this.#unknown(response) : this.#ofService(response, query, named, asker);
+    }
+    return this.#found(response);
+  }
+
+  /** Whether a name only has others below it. A resolver that hears NXDOMAIN for it would not ask for these. */
+  #leadsOn(labels: readonly string[]): boolean {
+    const [first = '', second = ''] = labels;
+    if (labels.length === 0 || (labels.length === 1 && first === this.#options.clusterName)) return true;
+    if (labels.length > 1 && serviceOfLabels(labels) !== undefined) return false;
+    return markers.has(first) || markers.has(second) || first.startsWith('_');
+  }
+
+  #ofService(response: DnsResponse, query: Query, named: NamedService, { address, isTcp }: Asker): DnsAnswer {
+    const { clusterName, given, random, view } = this.#options;
+    if (named.cluster !== '' && named.cluster !== clusterName) return this.#unknown(response);
+    const set = view.of({ ...queryOf(named), maybePortless: true }, { actor: 'dns', origin: address });
+    const records = this.#records.get(set) ?? new ServiceRecords(set);
+    this.#records.set(set, records);
+    if (records.isEmpty) return this.#unknown(response);
+    given.note(named, set.revision);
+    const isIncomplete = records.addTo(response, query, `${random.below('order-of-records', 2 ** 32)}`);
+    // Without EDNS a subset is the answer: some forwarders pass on a cut answer without its records.
+    const isCut = isIncomplete && !isTcp && (query.ednsBytes !== undefined || response.answers === 0);
+    return isCut ? finished(response, 'NOERROR', true) : this.#found(response);
+  }
+
+  #found(response: DnsResponse): DnsAnswer {
+    if (response.answers === 0) response.addAuthority(this.#options.replica.state.position.revision, false);
+    return finished(response, 'NOERROR');
+  }
+
+  #unknown(response: DnsResponse): DnsAnswer {
+    const { replica } = this.#options;
+    // Resolvers then ask another member.
+    if (replica.ageMs() > staleMs) return finished(response, 'SERVFAIL');
+    response.addAuthority(replica.state.position.revision, false);
+    return finished(response, 'NXDOMAIN');
+  }
+}
+
+function finished(response: DnsResponse, code: ResponseCode, isCut = false): DnsAnswer {
+  return { code, bytes: response.finish(code, isCut) };
+}
+
+function endsWith(labels: readonly string[], domain: readonly string[]): boolean {
+  return domain.every((label, i) => labels[labels.length - domain.length + i] === label);
+}

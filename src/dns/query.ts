@@ -1,0 +1,99 @@
+// Reads a query of RFC 1035 with its OPT record of RFC 6891.
+
+export const headerBytes = 12;
+export const recordTypes = {
+  a: 1,
+  cname: 5,
+  soa: 6,
+  aaaa: 28,
+  srv: 33,
+  opt: 41,
+  ixfr: 251,
+  axfr: 252,
+  any: 255,
+} as const;
+export const responseCodes = {
+  NOERROR: 0,
+  FORMERR: 1,
+  SERVFAIL: 2,
+  NXDOMAIN: 3,
+  NOTIMP: 4,
+  REFUSED: 5,
+  BADVERS: 16,
+} as const;
+export type ResponseCode = keyof typeof responseCodes;
+
+export interface Query {
+  /** Header and question as they came. An answer repeats them, since resolvers compare the case of the name too. */
+  readonly head: Buffer;
+  /** In lower case. */
+  readonly labels: readonly string[];
+  readonly type: number;
+  /** The size of UDP answers that the client takes; undefined: it knows no EDNS. */
+  readonly ednsBytes: number | undefined;
+  /** Why it has no answer, whatever it asks for. */
+  readonly problem: ResponseCode | undefined;
+}
+
+const nameBytesMax = 255;
+const labelBytesMax = 63;
+const pointer = 0xc0;
+const classes = { internet: 1, any: 255 } as const;
+
+/** Never throws. Undefined: the bytes are no query, and get no answer. */
+export function readQuery(bytes: Buffer): Query | undefined {
+  // Two servers would answer each other's answers for ever.
+  if (bytes.length < headerBytes || (bytes.readUInt8(2) & 0x80) !== 0) return undefined;
+  const refused = (problem: ResponseCode): Query => {
+    return { head: bytes.subarray(0, headerBytes), labels: [], type: 0, ednsBytes: undefined, problem };
+  };
+  if ((bytes.readUInt8(2) & 0x78) !== 0) return refused('NOTIMP');
+  const name = bytes.readUInt16BE(4) === 1 ? readName(bytes) : undefined;
+  if (name === undefined || name.end + 4 > bytes.length) return refused('FORMERR');
+  const [type, asked] = [bytes.readUInt16BE(name.end), bytes.readUInt16BE(name.end + 2)];
+  const query = { head: bytes.subarray(0, name.end + 4), labels: name.labels, type };
+  const options = readOptions(bytes, name.end + 4);
+  if (options === undefined || options.length > 1) return { ...query, ednsBytes: undefined, problem: 'FORMERR' };
+  const [edns] = options;
+  const problemOf = (): ResponseCode | undefined => {
+    if (edns !== undefined && edns.version > 0) return 'BADVERS';
+    if (asked !== classes.internet && asked !== classes.any) return 'REFUSED';
+    return type === recordTypes.axfr || type === recordTypes.ixfr ? 'NOTIMP' : undefined;
+  };
+  return { ...query, ednsBytes: edns?.bytes, problem: problemOf() };
+}
+
+/** The first name of a message has nothing before it to point to. */
+function readName(bytes: Buffer): { readonly labels: string[]; readonly end: number } | undefined {
+  const labels: string[] = [];
+  for (let at = headerBytes; at < bytes.length && at - headerBytes < nameBytesMax; ) {
+    const length = bytes.readUInt8(at++);
+    if (length === 0) return { labels, end: at };
+    if (length > labelBytesMax) return undefined;
+    labels.push(bytes.toString('latin1', at, (at += length)).toLowerCase());
+  }
+  return undefined;
+}
+
+/** The OPT records among those behind the question. Undefined: the records are damaged. */
+function readOptions(bytes: Buffer, start: number): { readonly bytes: number; readonly version: number }[] | undefined {
+  const options = [];
+  let at = start;
+  for (let left = bytes.readUInt16BE(6) + bytes.readUInt16BE(8) + bytes.readUInt16BE(10); left > 0; left--) {
+    at = endOfName(bytes, at);
+    if (at + 10 > bytes.length) return undefined;
+    const isOption = bytes.readUInt16BE(at) === recordTypes.opt;
+    if (isOption) options.push({ bytes: bytes.readUInt16BE(at + 2), version: bytes.readUInt8(at + 5) });
+    at += 10 + bytes.readUInt16BE(at + 8);
+  }
+  return at > bytes.length ? undefined : options;
+}
+
+function endOfName(bytes: Buffer, start: number): number {
+  let at = start;
+  for (let length = bytes[at] ?? 0; length !== 0; length = bytes[at] ?? 0) {
+    if (length >= pointer) return at + 2;
+    at += 1 + length;
+  }
+  return at + 1;
+}

@@ -1,0 +1,165 @@
+import { headerBytes, type Query, recordTypes, type ResponseCode, responseCodes } from './query.ts';
+
+/** Where an SRV record leads: to a host name elsewhere, or to an address under the name `HEX.addr.DOMAIN`. */
+export type SrvTarget = { readonly host: string } | { readonly address: Buffer };
+
+export interface ResponseOptions {
+  readonly bytesMax: number;
+  readonly ttlSeconds: number;
+  /** How many labels at the end of the name are the domain; 0: the name is of none of ours. */
+  readonly domainLabels: number;
+}
+
+/** The largest UDP message that this server says it takes: it crosses any network in one piece. */
+const ownUdpBytes = 1_232;
+const optionBytes = 11;
+/** Of a record whose name is a pointer, without its data. */
+const recordBytes = 12;
+/** Priority, weight and port. */
+const srvHeadBytes = 6;
+const pointerMark = 0xc000;
+/** All responses are made here, one after the other. */
+const buffer = Buffer.allocUnsafeSlow(65_535);
+
+/** Writes one response. A method that returns false has added nothing, since the record does not fit. */
+export class DnsResponse {
+  readonly #query: Query;
+  readonly #ttlSeconds: number;
+  readonly #domainAt: number;
+  readonly #isAuthoritative: boolean;
+  /** The addresses of SRV targets, by their names without the domain. They follow all answers. */
+  readonly #further = new Map<string, Buffer>();
+  #room: number;
+  #at: number;
+  #answers = 0;
+  #authorities = 0;
+
+  constructor(query: Query, { bytesMax, domainLabels, ttlSeconds }: ResponseOptions) {
+    const { ednsBytes, head, labels } = query;
+    this.#query = query;
+    this.#ttlSeconds = ttlSeconds;
+    this.#isAuthoritative = domainLabels > 0;
+    this.#domainAt = labels
+      .slice(0, labels.length - domainLabels)
+      .reduce((at, { length }) => at + 1 + length, headerBytes);
+    this.#at = head.copy(buffer);
+    this.#room = bytesMax - head.length - (ednsBytes === undefined ? 0 : optionBytes);
+  }
+
+  get answers(): number {
+    return this.#answers;
+  }
+
+  /** How many records with so many bytes of data fit, at most. */
+  roomFor(dataBytes: number): number {
+    return Math.floor(this.#room / (recordBytes + dataBytes));
+  }
+
+  /** An A or AAAA record. */
+  addAddress(address: Buffer): boolean {
+    return this.#answer(addressType(address), address);
+  }
+
+  addAlias(host: string): boolean {
+    return this.#answer(recordTypes.cname, nameOf(host));
+  }
+
+  /** How many of these SRV records fit, from the first on, each with the address of its target. */
+  countFitting(targets: readonly SrvTarget[]): number {
+    const seen = new Set<string>();
+    let room = this.#room;
+    const end = targets.findIndex((target) => {
+      room -= recordBytes + srvHeadBytes + this.#targetName(target).length;
+      if ('host' in target) return room < 0;
+      const labels = addressLabels(target.address);
+      if (!seen.has(labels)) room -= labels.length + 1 + recordBytes + target.address.length;
+      seen.add(labels);
+      return room < 0;
+    });
+    return end < 0 ? targets.length : end;
+  }
+
+  /** One that `countFitting` has counted. The address of its target follows, so that clients need no further query. */
+  addService(target: SrvTarget, port: number, weight: number): void {
+    if ('address' in target) this.#further.set(addressLabels(target.address), target.address);
+    const head = Buffer.of(0, 1, weight >> 8, weight & 0xff, port >> 8, port & 0xff);
+    this.#answer(recordTypes.srv, Buffer.concat([head, this.#targetName(target)]));
+  }
+
+  /** The SOA record of the domain. Beside an empty answer, it says how long resolvers may remember that. */
+  addAuthority(serial: number, isAnswer: boolean): void {
+    const domain = Buffer.from([(pointerMark | this.#domainAt) >> 8, this.#domainAt & 0xff]);
+    const times = Buffer.alloc(20);
+    for (const [i, value] of [serial % 2 ** 32, 3_600, 600, 86_400, this.#ttlSeconds].entries()) {
+      times.writeUInt32BE(value, 4 * i);
+    }
+    const data = Buffer.concat([labelsOf('ns'), domain, labelsOf('hostmaster'), domain, times]);
+    this.#write(this.#domainAt, recordTypes.soa, data);
+    if (isAnswer) this.#answers += 1;
+    else this.#authorities += 1;
+  }
+
+  /** @param isCut Tells the client to ask again over TCP. */
+  finish(code: ResponseCode, isCut = false): Buffer {
+    const { ednsBytes, head } = this.#query;
+    for (const [labels, address] of this.#further) {
+      this.#at += labelsOf(labels).copy(buffer, this.#at);
+      this.#write(this.#domainAt, addressType(address), address);
+    }
+    const number = responseCodes[code];
+    if (ednsBytes !== undefined) {
+      const option = [0, 0, recordTypes.opt, ownUdpBytes >> 8, ownUdpBytes & 0xff, number >> 4, 0, 0, 0, 0, 0];
+      this.#at += Buffer.from(option).copy(buffer, this.#at);
+    }
+    const isAuthoritative = this.#isAuthoritative && (code === 'NOERROR' || code === 'NXDOMAIN');
+    // The opcode and "recursion desired" stay as they came.
+    buffer.writeUInt8(0x80 | (head.readUInt8(2) & 0x79) | (isAuthoritative ? 0x04 : 0) | (isCut ? 0x02 : 0), 2);
+    buffer.writeUInt8(number & 0x0f, 3);
+    const further = this.#further.size + (ednsBytes === undefined ? 0 : 1);
+    const counts = [head.length > headerBytes ? 1 : 0, this.#answers, this.#authorities, further];
+    for (const [i, count] of counts.entries()) buffer.writeUInt16BE(count, 4 + 2 * i);
+    return Buffer.from(buffer.subarray(0, this.#at));
+  }
+
+  /** RFC 2782 allows no pointer in it. */
+  #targetName(target: SrvTarget): Buffer {
+    if ('host' in target) return nameOf(target.host);
+    return Buffer.concat([labelsOf(addressLabels(target.address)), this.#query.head.subarray(this.#domainAt, -4)]);
+  }
+
+  #answer(type: number, data: Buffer): boolean {
+    if (recordBytes + data.length > this.#room) return false;
+    this.#room -= recordBytes + data.length;
+    this.#write(headerBytes, type, data);
+    this.#answers += 1;
+    return true;
+  }
+
+  /** @param nameAt Where the name of the record, or the rest of it, stands in the question. */
+  #write(nameAt: number, type: number, data: Buffer): void {
+    let at = buffer.writeUInt16BE(pointerMark | nameAt, this.#at);
+    at = buffer.writeUInt16BE(type, at);
+    at = buffer.writeUInt16BE(1, at);
+    at = buffer.writeUInt32BE(this.#ttlSeconds, at);
+    at = buffer.writeUInt16BE(data.length, at);
+    this.#at = at + data.copy(buffer, at);
+  }
+}
+
+function addressLabels(address: Buffer): string {
+  return `${address.toString('hex')}.addr`;
+}
+
+function addressType(address: Buffer): number {
+  return address.length === 4 ? recordTypes.a : recordTypes.aaaa;
+}
+
+/** Without the empty label at the end. */
+function labelsOf(name: string): Buffer {
+  const labels = name.split('.').filter((label) => label !== '');
+  return Buffer.from(labels.map((label) => `${String.fromCharCode(label.length)}${label}`).join(''), 'latin1');
+}
+
+function nameOf(host: string): Buffer {
+  return Buffer.concat([labelsOf(host), Buffer.of(0)]);
+}

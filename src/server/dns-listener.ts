@@ -1,0 +1,20 @@
+import type { Clock } from '../base/clock.ts';
+import { SystemRandom } from '../base/system-random.ts';
+import { DnsAnswerer } from '../dns/answerer.ts';
+import { DnsServer, type DnsServerOptions } from '../dns/dns-server.ts';
+import { GivenAnswers } from '../dns/given-answers.ts';
+import type { MemberConfig } from './config.ts';
+import type { Member } from './member.ts';
+
+/** The port `listen.dns`. */
+export function dnsServer(
+  { replica, traffic, view }: Pick<Member, 'replica' | 'traffic' | 'view'>,
+  { clusterName, dns }: Pick<MemberConfig, 'clusterName' | 'dns'>,
+  clock: Clock,
+  onQuery: DnsServerOptions['onQuery'],
+): DnsServer {
+  const given = new GivenAnswers(() => replica.state, clock, dns.ttlSeconds * 1_000);
+  traffic.addWatchers(given);
+  const answerer = new DnsAnswerer({ ...dns, clusterName, given, random: new SystemRandom(), replica, view });
+  return new DnsServer({ ...dns, answerer, clock, onQuery });
+}
