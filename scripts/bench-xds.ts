@@ -13,12 +13,14 @@ const help = `Usage: node --import tsx scripts/bench-xds.ts [options]    (Linux;
 
   --streams N     each on a connection of its own, all at one of three members (default 500)
   --instances N   of the service that they follow (default 100)
-  --rounds N      bursts of 1,000 changes, with and without followers in turn (default 15)
+  --changes N     in a burst (default 1000)
+  --rounds N      bursts, with and without followers in turn (default 15)
 `;
 const { values } = readOptions({
   options: {
     streams: { type: 'string', default: '500' },
     instances: { type: 'string', default: '100' },
+    changes: { type: 'string', default: '1000' },
     rounds: { type: 'string', default: '15' },
     help: { type: 'boolean', default: false },
   },
@@ -30,7 +32,8 @@ if (values.help) {
 const streams = wholeOption('streams', values.streams, 1);
 const instances = wholeOption('instances', values.instances, 1);
 const rounds = wholeOption('rounds', values.rounds, 1);
-const [changes, writers] = [1_000, 16];
+const changes = wholeOption('changes', values.changes, 1);
+const writers = 16;
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-xds-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 onInterruption(() => process.exit(1));
@@ -88,10 +91,11 @@ try {
   ];
   const late = measured.map(({ lateMs }) => lateMs);
   const lines = [
-    `a burst takes ${aloneMs.toFixed(0)} ms alone, ${followedMs.toFixed(0)} ms with ${streams} streams: ${(followedMs / aloneMs).toFixed(2)} times`,
+    `a burst takes ${aloneMs.toFixed(0)} ms alone, ${followedMs.toFixed(0)} ms with ${streams} streams`,
+    `ratio: ${(followedMs / aloneMs).toFixed(2)}`,
     `the last client has the last change ${median(late)} ms later (at most ${Math.max(...late)} ms)`,
     `responses to a client for a burst: ${median(measured.map(({ responses }) => responses)).toFixed(1)}`,
-    `memory of the member: ${before.toFixed(0)} MiB, ${opened.toFixed(0)} MiB with the streams, ${memory().toFixed(0)} MiB at the end`,
+    `MiB of the member before, with streams, at the end: ${[before, opened, memory()].map(Math.round).join(', ')}`,
   ];
   process.stdout.write(`${lines.join('\n')}\n`);
   followers.disconnect();

@@ -46,7 +46,7 @@ static_resources:
             tls_certificates:
               - certificate_chain: { filename: registry-client.crt }
                 private_key: { filename: registry-client.key }
-  # `rollcall secure web --trust services-ca --certificate own` names these.
+  # `rollcall secure web --trust services-ca --client-certificate own` names these.
   secrets:
     - name: services-ca
       validation_context: { trusted_ca: { filename: services-ca.crt } }

@@ -15,8 +15,8 @@ export interface CallShare {
 }
 
 /**
- * The instances of a set, one for each address and port. The newest registration of an address counts, even if it cannot
- * be called: the program of an older one is gone, and its calls would reach the new one.
+ * The instances of a set, one for each address and port. The newest registration of an address counts, even if it
+ * cannot be called: the program of an older one is gone, and its calls would reach the new one.
  */
 export function distinctInstances({ all, set }: ServiceSet): Candidate[] {
   const newest = new Map<string, Candidate>();

@@ -68,7 +68,7 @@ export class ServiceView {
     return this.of(question, caller);
   }
 
-  /** Calls the reader after each change of the answer, for a caller whose right was checked. Returns how to end that. */
+  /** Calls the reader after each change of the answer, whatever its rights are. Returns how to end that. */
   follow(question: ServiceQuestion, reader: () => void): () => void {
     return this.#follow(question, this.read(question), reader);
   }
@@ -119,7 +119,7 @@ function offersSame(before: ServiceSet, { set }: ServiceSet): boolean {
   // Instances that have not changed are the same objects.
   return set.instances.every((instance) => {
     const known = former.get(instance.id);
-    return known === instance || isDeepStrictEqual(known, instance);
+    return known === instance || isDeepStrictEqual({ ...known, incarnation: instance.incarnation }, instance);
   });
 }
 

@@ -93,8 +93,9 @@ export class DnsAnswerer {
   #leadsOn(labels: readonly string[]): boolean {
     const [first = '', second = ''] = labels;
     if (labels.length === 0 || (labels.length === 1 && first === this.#options.clusterName)) return true;
+    if (first.startsWith('_') && !second.startsWith('_')) return true;
     if (labels.length > 1 && serviceOfLabels(labels) !== undefined) return false;
-    return markers.has(first) || markers.has(second) || first.startsWith('_');
+    return markers.has(first) || markers.has(second);
   }
 
   #ofService(response: DnsResponse, query: Query, named: NamedService, { address, isTcp }: Asker): DnsAnswer {

@@ -123,7 +123,7 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
     .sort((a, b) => b.revision - a.revision);
 }
 
-/** The part that an instance has in the route of its service, as rollcall.v1.RouteMark; undefined: there is no route. */
+/** The part of an instance in the route of its service, as rollcall.v1.RouteMark; undefined: there is no route. */
 export function routeMarkFor(table: TableReader, name: ServiceName, spec: Uint8Array): Uint8Array | undefined {
   // Each registration passes here.
   const shares = table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;

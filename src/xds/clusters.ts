@@ -36,7 +36,7 @@ export function clusterOf(wish: ClusterWish): Uint8Array {
   return joined(message(3, configSource(1, source), text(2, `${name}#${mark}`)), settings);
 }
 
-/** As the client library: instances that are not reached, or answer 502 to 504, are avoided, but at most half of all. */
+/** As the client library: avoids instances that are not reached or answer 502 to 504, but at most half of all. */
 function outlierDetection(): Uint8Array {
   const [interval, ejectionTime, ejectedPercent] = [wrapped(2, 1), wrapped(3, 3), wrapped(4, 50)];
   const [notFor500, notBySuccessRate] = [wrapped(5, 0), wrapped(6, 0)];

@@ -9,7 +9,7 @@ import type { XdsNode } from './node.ts';
 
 /** The endpoints of one cluster, as one stream follows them. */
 export interface FollowedEndpoints {
-  /** As of the applied state. The listener hears of the next change, and of no further one until this is called again. */
+  /** As of the applied state. The listener hears of the next change, and of no other until this is called again. */
   read(node: XdsNode): Uint8Array;
   leave(): void;
 }

@@ -27,7 +27,7 @@ export function clusterName(target: string, calls: Exclude<CallKind, ''>): strin
   return `${hostOf(target)}@${calls}`;
 }
 
-/** Reads the name of a cluster or of its endpoints: `web@grpc`, `web@http` or `web`. What follows a `#` means nothing. */
+/** Reads the name of a cluster or of its endpoints: `web@grpc`, `web@http` or `web`. A `#` begins a mere mark. */
 export function clusterOfName(name: string): NamedCluster | undefined {
   const [, target = '', calls = ''] = /^([^@#]+)(?:@(grpc|http))?(?:#\w+)?$/.exec(name) ?? [];
   const service = serviceOfTarget(target);

@@ -9,20 +9,24 @@ export interface Paced {
 const pauseFactor = 10;
 /** The work for a stream that comes after the round: the write to its socket, and the client's verdict. */
 const laterMsPerStream = 0.2;
-const pauseMsMin = 20;
+/** A burst has ended when nothing was written for so long. */
+const quietMs = 30;
 const pauseMsMax = 5_000;
 /** Of one turn of the event loop. */
 const sliceMs = 4;
 
-/** Sends changes in rounds. The first change goes at once; those of a burst wait, and go together. */
+/** Sends changes in rounds. Those of a burst go together, at its end or when they have waited for one pause. */
 export class Pacer {
   readonly #clock: Clock;
+  readonly #revision: () => number;
   #waiting = new Set<Paced>();
   #isRunning = false;
   #nextMs = 0;
 
-  constructor(clock: Clock) {
+  /** @param revision Of the applied state. */
+  constructor(clock: Clock, revision: () => number) {
     this.#clock = clock;
+    this.#revision = revision;
   }
 
   add(stream: Paced): void {
@@ -33,13 +37,20 @@ export class Pacer {
   #plan(): void {
     if (this.#isRunning || this.#waiting.size === 0) return;
     this.#isRunning = true;
-    const waitMs = Math.max(0, this.#nextMs - this.#clock.monotonicMs());
-    const begin = (): void => {
+    this.#wait(this.#clock.monotonicMs());
+  }
+
+  #wait(sinceMs: number): void {
+    const revision = this.#revision();
+    const look = (): void => {
+      const workMs = laterMsPerStream * this.#waiting.size;
+      const mayWait = this.#clock.monotonicMs() - sinceMs < pauseAfter(workMs);
+      if (mayWait && this.#revision() !== revision) return this.#wait(sinceMs);
       const round = this.#waiting;
       this.#waiting = new Set();
-      this.#run(round, laterMsPerStream * round.size);
+      this.#run(round, workMs);
     };
-    this.#clock.setTimer(waitMs, begin, { unref: true });
+    this.#clock.setTimer(Math.max(quietMs, this.#nextMs - this.#clock.monotonicMs()), look, { unref: true });
   }
 
   #run(round: Set<Paced>, spentMs: number): void {
@@ -55,8 +66,12 @@ export class Pacer {
       this.#clock.nextTurn(() => this.#run(round, workMs));
       return;
     }
-    this.#nextMs = nowMs + Math.min(pauseMsMax, Math.max(pauseMsMin, pauseFactor * workMs));
+    this.#nextMs = nowMs + pauseAfter(workMs);
     this.#isRunning = false;
     this.#plan();
   }
+}
+
+function pauseAfter(workMs: number): number {
+  return Math.min(pauseMsMax, pauseFactor * workMs);
 }

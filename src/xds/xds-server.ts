@@ -61,7 +61,7 @@ export class XdsServer implements WatcherSource {
       access,
       context,
       feed: new EndpointFeed(view, observer.leftOut),
-      pacer: new Pacer(context.clock),
+      pacer: new Pacer(context.clock, () => replica.state.position.revision),
       versions: new Versions(replica, context.clock),
       state: () => replica.state,
       assertServing: () => replica.assertServing(),

@@ -19,6 +19,8 @@ describe('--help', () => {
       'resolve',
       'explain',
       'drain',
+      'route',
+      'secure',
       'gateway',
       'services',
       'discover',

@@ -145,7 +145,7 @@ it('rollcall route says what each version gets, and who may not obey', async () 
 });
 
 it('rollcall secure names secrets, shows them and removes them', async () => {
-  const { stderr } = await run('secure', 'vault', '--trust', 'ca', '--certificate', 'own');
+  const { stderr } = await run('secure', 'vault', '--trust', 'ca', '--client-certificate', 'own');
   expect(stderr).toContain('without --name, every certificate of ca passes for vault');
   expect((await run('secure')).stdout).toMatch(/vault +trust ca, certificate own +by anonymous/);
   await run('secure', 'vault', '--remove');

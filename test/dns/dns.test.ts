@@ -178,7 +178,7 @@ describe('records', () => {
       expect(ask(web, 'SRV', size).bytes).toBeLessThanOrEqual(Math.min(8_192, Math.max(512, size)));
     }
     expect(send(queryOf(web), true).answers).toHaveLength(1_000);
-    expect(send(queryOf(web, 'SRV'), true)).toMatchObject({ flag_tc: false, answers: { length: 949 } });
+    expect(send(queryOf(web, 'SRV'), true)).toMatchObject({ flag_tc: false, answers: { length: 935 } });
   });
 });
 

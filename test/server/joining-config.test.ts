@@ -22,6 +22,7 @@ describe('cluster-configs/joining/d.yaml', () => {
         http: { host: '127.0.0.1', port: 7_442 },
         web: '',
         webNames: [],
+        dns: '',
         wire: 'rollcall',
       },
     });

@@ -12,6 +12,8 @@ const exactVersion = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/;
 
 /** Packages that the code does not import because something else loads them, by name. */
 const loadedByName: ReadonlySet<string> = new Set([
+  '@grpc/grpc-js-xds',
+  '@types/dns-packet',
   'pino-pretty',
   'protobufjs',
   '@biomejs/biome',

@@ -105,6 +105,8 @@ describe('acknowledgements of a watch', () => {
     h.clock.advance(1_000);
     h.fill('db', 1);
     const opener = { identity: 'cert:web', origin: '10.0.0.1:999' };
-    expect([...h.hub.progressOf('default', 'api')]).toEqual([{ ...opener, acknowledgedRevision: 5 }]);
+    expect([...h.hub.progressOf('default', 'api')]).toEqual([
+      { ...opener, acknowledgedRevision: 5, obeysRoutes: false },
+    ]);
   });
 });

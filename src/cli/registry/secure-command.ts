@@ -8,13 +8,13 @@ import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 const examples = `
 Examples:
   rollcall secure web --trust services-ca --name web.example.com
-  rollcall secure web --trust services-ca --certificate own --name spiffe://example.com/web
+  rollcall secure web --trust ca --client-certificate own --name spiffe://a/web
   rollcall secure web --remove
   rollcall secure`;
 
 interface SecureFlags {
   readonly trust?: string;
-  readonly certificate?: string;
+  readonly clientCertificate?: string;
   readonly name?: readonly string[];
   readonly reason?: string;
   readonly remove?: true;
@@ -32,15 +32,15 @@ export function addSecureCommand(program: Command, io: CliIo): void {
         'defines them: Rollcall holds no key of a service. Without options, shows what is in force.',
     )
     .option('--trust <secret>', 'the authority that has signed the certificates of the instances', single)
-    .option('--certificate <secret>', 'the certificate that callers show; default: none', single)
+    .option('--client-certificate <secret>', 'the certificate that callers show; default: none', single)
     .option('--name <name>', 'DNS name or URI that an instance must have; repeat it for several', collecting(String))
     .option('--reason <text>', 'reason for the change, shown to everybody who asks')
-    .addOption(new Option('--remove', 'call without TLS again').conflicts(['trust', 'certificate', 'name']))
+    .addOption(new Option('--remove', 'call without TLS again').conflicts(['trust', 'clientCertificate', 'name']))
     .addOption(new Option('--history', 'show the earlier orders').conflicts(['trust', 'remove']))
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: SecureFlags) => {
       const context = contextOf(secure, io);
-      const { certificate, history, name: names, reason, remove, trust } = flags;
+      const { clientCertificate: certificate, history, name: names, reason, remove, trust } = flags;
       const isChange = [certificate, names, reason, remove, trust].some((given) => given !== undefined);
       const missing =
         service === undefined ? (isChange || history) && 'the service' : isChange && !remove && !trust && '--trust';

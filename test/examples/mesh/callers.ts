@@ -23,7 +23,7 @@ export const callerNames: readonly CallerName[] = [
 const commands: Readonly<Record<Exclude<CallerName, 'envoy'>, readonly string[]>> = {
   python: [python, join(examples, 'caller.py')],
   node: [process.execPath, join(examples, 'caller.js')],
-  go: [join(examples, 'go/caller')],
+  go: [join(examples, 'go/build/caller')],
   java: ['java', '-cp', `${examples}/java/target/classes:${examples}/java/target/dependency/*`, 'Caller'],
 };
 
