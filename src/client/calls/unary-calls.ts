@@ -149,7 +149,8 @@ export class UnaryCalls {
         if (kind.write && notApplied.has(thrown.reason)) {
           progress.refusedAfterMs.set(member.address, clock.monotonicMs() - beganMs);
         } else if (kind.write && thrown.retryable) {
-          progress.unknown = thrown;
+          // The deadline cuts the last attempt short; that must not hide what a member has said.
+          if (progress.unknown === undefined || tellsMore(thrown, progress.unknown)) progress.unknown = thrown;
         }
         this.#assertGoesOn(kind, progress);
         progress.useless.add(thrown, member.address);
