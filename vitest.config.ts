@@ -3,7 +3,7 @@ import { effort } from './test/kit/project/effort.ts';
 
 /** Tests that start members or commands as processes. */
 const processes = [
-  'test/{server,cli,fuzz}/**/*.test.ts',
+  'test/{server,cli,fuzz,remote}/**/*.test.ts',
   'test/client/session-cluster.test.ts',
   'test/docs/pages.test.ts',
   'test/testkit/programs.test.ts',

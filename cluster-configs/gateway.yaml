@@ -38,6 +38,14 @@ callers: {}
 #    # 0: no limit. Default: 0
 #    callsPerSecond: 500
 
+# The gateways of other clusters, by the name of `rollcall remote add --gateway`. Default: {}
+remotes: {}
+#  us:
+#    # Required. A file with the token that this gateway has there.
+#    tokenFile: us-gateway.token
+#    # The authority of its certificate. "": those of Node. Default: ""
+#    ca: us-gateway-ca.crt
+
 # true: callers need no token. true or false. Default: false
 anonymous: true
 

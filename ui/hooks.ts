@@ -124,8 +124,8 @@ interface WatchEvent extends Batch {
 }
 
 /** Those that cannot be called first. */
-export function useInstances(namespace: string, service: string): Live<readonly Instance[]> {
-  const query = new URLSearchParams({ namespace, service });
+export function useInstances(namespace: string, service: string, cluster = ''): Live<readonly Instance[]> {
+  const query = new URLSearchParams({ namespace, service, ...(cluster !== '' && { cluster }) });
   return useTable<Instance, WatchEvent>(`registry/watch?${query}`, addInstances, (a, b) => {
     return Number(a.isCallable) - Number(b.isCallable) || compare(a.order, b.order);
   });

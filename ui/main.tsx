@@ -1,6 +1,7 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { signIn } from './api.ts';
+import { Cluster, ClusterSwitch, RemoteService, type RemotesJson } from './clusters.tsx';
 import { Configuration } from './configuration.tsx';
 import { useCall, useTicks } from './hooks.ts';
 import { Members, MembersLine, type StatusJson } from './members.tsx';
@@ -30,14 +31,18 @@ function Page() {
 
 function Session() {
   const [view = '', ...names] = useRoute();
-  const status = useCall<StatusJson>('cluster/status', {}, useTicks(statusEveryMs));
+  const ticks = useTicks(statusEveryMs);
+  const status = useCall<StatusJson>('cluster/status', {}, ticks);
   const who = useCall<WhoAmIJson>('access/who-am-i', {}, '').value;
   const isSignedIn = who !== undefined && who.identity !== 'anonymous';
   const isDone = view === 'sign-in' && isSignedIn;
   useEffect(() => {
     if (isDone) location.replace('#/');
   }, [isDone]);
-  const [namespace = '', service = '', id] = names;
+  const cluster = view === 'cluster' ? (names[0] ?? '') : '';
+  const [namespace = '', service = '', id] = view === 'cluster' ? names.slice(1) : names;
+  const remotes = useCall<RemotesJson>('traffic/list-remotes', {}, ticks);
+  const shown = ['service', 'cluster'].includes(view) && service !== '' ? { namespace, service } : undefined;
   const signOut = (): void => {
     signIn('');
     window.dispatchEvent(new Event(signedIn));
@@ -59,6 +64,7 @@ function Session() {
             Sync
           </a>
         </nav>
+        <ClusterSwitch known={remotes.value} cluster={cluster} names={shown} />
         {isSignedIn ? (
           <span class="who">
             {who.identity}{' '}
@@ -72,7 +78,13 @@ function Session() {
           </a>
         )}
       </header>
-      {view === 'service' && service !== '' ? (
+      {cluster !== '' ? (
+        shown ? (
+          <RemoteService key={`${cluster}/${namespace}/${service}`} cluster={cluster} {...shown} />
+        ) : (
+          <Cluster cluster={cluster} live={remotes} />
+        )
+      ) : view === 'service' && service !== '' ? (
         <Service key={`${namespace}/${service}`} namespace={namespace} service={service} id={id} />
       ) : view === 'configuration' ? (
         <Configuration namespace={namespace || 'default'} name={service} />
@@ -85,7 +97,7 @@ function Session() {
           <SignIn {...(who?.problem ? { problem: who.problem } : {})} />
         </main>
       ) : (
-        <Services />
+        <Services active={remotes.value?.active ?? []} />
       )}
       <MembersLine {...status} />
     </>

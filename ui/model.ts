@@ -4,6 +4,7 @@ import { formatAge } from '../src/base/duration.ts';
 import { drainText } from '../src/cli/output/callable-text.ts';
 import { shownWord } from '../src/cli/output/shell-word.ts';
 import { failureText } from '../src/client/traffic/failure-text.ts';
+import type { FallbackReport } from '../src/client/traffic/remote-types.ts';
 import type { CheckFailure, Drain, DrainSelector } from '../src/client/traffic/traffic-types.ts';
 
 export interface ServiceCount {
@@ -53,6 +54,7 @@ export interface InstanceJson {
     readonly failingSinceMs?: string;
     readonly drain?: DrainJson;
   };
+  readonly elsewhere?: { readonly stale?: boolean };
   readonly route?: { readonly percent?: number; readonly named?: boolean };
 }
 
@@ -91,6 +93,7 @@ export interface ExplainJson {
   readonly known: boolean;
   readonly degraded: boolean;
   readonly drains: readonly DrainJson[];
+  readonly fallback?: FallbackReport | null;
   readonly instances: readonly ReportJson[];
 }
 

@@ -16,6 +16,15 @@ export function linkTo(namespace: string, service: string, id?: string): string 
   return `#/${names.map(encodeURIComponent).join('/')}`;
 }
 
+/** Of another cluster, or of a service there. */
+export function linkToCluster(
+  cluster: string,
+  names?: { readonly namespace: string; readonly service: string },
+): string {
+  const parts = ['cluster', cluster, ...(names ? [names.namespace, names.service] : [])];
+  return `#/${parts.map(encodeURIComponent).join('/')}`;
+}
+
 /** Of a key, which may have any characters. */
 export function linkToKey(namespace: string, key: string): string {
   return `#/configuration/${encodeURIComponent(namespace)}/${encodeURIComponent(key)}`;

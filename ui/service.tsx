@@ -1,7 +1,8 @@
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
+import { FallbackNote } from './clusters.tsx';
 import { DrainForm, Drains } from './drains.tsx';
 import { History } from './history.tsx';
-import { nameOf, useCall, useInstances } from './hooks.ts';
+import { nameOf, useCall, useInstances, useTicks } from './hooks.ts';
 import { InstanceView } from './instance.tsx';
 import { commandOf, countText, type ExplainJson, type Instance, reasonsOf } from './model.ts';
 import { Command, Filter, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
@@ -19,7 +20,10 @@ interface ServiceProps {
 export function Service({ id, namespace, service }: ServiceProps) {
   const live = useInstances(namespace, service);
   const { trouble, value: instances } = live;
-  const explained = useCall<ExplainJson>('traffic/explain', { namespace, service, pageSize: 1 }, instances);
+  // A fallback changes with other clusters, and with time.
+  const ticks = useTicks(5_000);
+  const key = useMemo(() => [instances, ticks], [instances, ticks]);
+  const explained = useCall<ExplainJson>('traffic/explain', { namespace, service, pageSize: 1 }, key);
   const route = useRoute({ namespace, service }, instances);
   const name = nameOf({ namespace, service });
   if (id !== undefined) {
@@ -34,7 +38,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
     );
   }
   const callable = (instances ?? []).filter(({ isCallable }) => isCallable).length;
-  const { degraded = false, drains = [] } = explained.value ?? {};
+  const { degraded = false, drains = [], fallback } = explained.value ?? {};
   return (
     <main>
       <nav aria-label="Path">
@@ -50,6 +54,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
             {degraded && '; callers get those that only a failing check keeps out'}
           </p>
           <Drains names={{ namespace, service }} drains={drains} onDone={explained.again} />
+          {fallback && <FallbackNote report={fallback} />}
           <RouteNote policy={route.policy} instances={instances} />
           <div class="columns">
             <section aria-label="Instances">

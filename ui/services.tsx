@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
+import type { FallbackReport } from '../src/client/traffic/remote-types.ts';
+import { FallbackNote } from './clusters.tsx';
 import { nameOf, useServices } from './hooks.ts';
 import { countText, type ServiceCount, troubleOf } from './model.ts';
 import { Command, Filter, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
 import { linkTo } from './route.ts';
 
 /** All services, those with a problem first. */
-export function Services() {
+export function Services({ active }: { readonly active: readonly FallbackReport[] }) {
   const { trouble, value } = useServices();
   const [text, setText] = useState('');
   const found = (value ?? []).filter((each) => nameOf(each).includes(text.toLowerCase()));
@@ -13,6 +15,9 @@ export function Services() {
   return (
     <main>
       <Title>Services</Title>
+      {active.map((report) => (
+        <FallbackNote key={nameOf(report)} report={report} isLinked />
+      ))}
       {trouble !== undefined && <Trouble error={trouble} />}
       {value === undefined && trouble === undefined && <p class="quiet">Loading…</p>}
       {value?.length === 0 && <NoService />}

@@ -46,6 +46,10 @@ listen:
 # The name of the cluster, the same in every member's file. Consul's clients see it as their datacenter. Default: dc1
 clusterName: dc1
 
+# The directory with a file NAME.token for each other cluster that wants a token, relative to this file: see
+# docs/operating/several-clusters.md. Default: remote-tokens
+remoteTokens: remote-tokens
+
 # Instead of forming a cluster, join one that runs: addresses under which clients reach members of it, such as
 # ["127.0.0.1:7410"]. They take this member in when its directory is empty; afterwards the list changes nothing. Of
 # initialMembers only this member's own addresses count then. The command line says the same by --join. Default: []

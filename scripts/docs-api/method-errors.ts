@@ -64,17 +64,19 @@ export const methodErrors: Readonly<Record<string, MethodErrors>> = {
   'Registry.ListNamespaces': { reasons: pagedRead },
   'Registry.ListChanges': { reasons: read },
   'Registry.Watch': {
-    reasons: read,
+    reasons: [...read, 'REMOTE_UNAVAILABLE'],
     note:
       'An error of one watch ends only that watch: its ENDED response has `error_reason` and `error_message`. The ' +
       'whole stream ends with an error if a message cannot be read, the member stops, or the client does not read.',
   },
-  'Traffic.Resolve': { reasons: read },
+  'Traffic.Resolve': { reasons: [...read, 'REMOTE_UNAVAILABLE'] },
   'Traffic.Explain': { reasons: read },
   'Traffic.Drain': { reasons: ['RIGHTS_CHANGED', 'MEMBER_BEHIND', ...write], note: repeatedDrain },
   'Traffic.Undrain': { reasons: ['RIGHTS_CHANGED', ...write], note: repeatedDrain },
   'Traffic.SetPolicy': { reasons: ['RIGHTS_CHANGED', ...write], note: repeatedDrain },
   'Traffic.ListPolicies': { reasons: read },
+  'Traffic.SetRemote': { reasons: administration },
+  'Traffic.ListRemotes': { reasons: [] },
   'Traffic.ListWatchers': { reasons: ['NO_LEADER'], note: 'A member that does not answer is no error: it is named.' },
   'Traffic.ReportHealth': {
     reasons: ['UNKNOWN_INSTANCE', 'SUPERSEDED', 'NO_LEADER'],

@@ -117,6 +117,13 @@ export const apiBounds = {
   routeReviewMsDefault: 604_800_000,
   /** Of a secret, or a name in a certificate. */
   tlsNameBytesMax: 256,
+  fallbackAtLeastMax: 100_000,
+  remotesMax: 16,
+  remoteCaBytesMax: 16 * 1024,
+  /** Questions about one service of another cluster whose answers a member keeps. */
+  remoteSetsMax: 32,
+  /** Services of a remote, and active fallbacks, that one answer names. */
+  remoteListedMax: 100,
 
   /** Concurrent reads of a member; more are refused with OVERLOADED. For writes and renewals see Admission. */
   callsInFlightMax: 2_048,

@@ -33,13 +33,24 @@ export function distinctInstances({ all, set }: ServiceSet): Candidate[] {
 /**
  * Divides the calls of a caller as the client library does: by version, then by zone, then by weight.
  *
- * @param all Also those that cannot be called.
+ * @param instances Those of the set that the client can call.
  * @param zone The caller's; '' if unknown.
  */
-export function callShares(instances: readonly Candidate[], all: readonly Candidate[], zone: string): CallShare[] {
+export function callShares(
+  instances: readonly Candidate[],
+  { all, set }: Pick<ServiceSet, 'all' | 'set'>,
+  zone: string,
+): CallShare[] {
   const isNear = (instance: Candidate): boolean => zone !== '' && instance.zone === zone;
   const registered = routeParts(all.filter(isNear));
-  return routeParts(instances).flatMap(({ instances: own, share, version }) => {
+  const usable = new Set(instances);
+  const parts = set.parts
+    .map((part) => ({ ...part, instances: part.instances.filter((instance) => usable.has(instance)) }))
+    .filter((part) => part.instances.length > 0);
+  const total = parts.reduce((sum, { share }) => sum + share, 0);
+  return parts.flatMap(({ instances: own, share: given, version }, place) => {
+    // If no part with a share is left, the first of the others takes the calls.
+    const share = total === 0 ? Number(place === 0) : given / total;
     const hasUsual = own.some(({ weight }) => weight > 0);
     const weights = own.map((each) => ({ weight: hasUsual ? each.weight : 1, isNear: isNear(each) }));
     const near = weights.filter((each) => each.isNear && each.weight > 0).length;
@@ -62,5 +73,7 @@ function placeOf({ address, port }: Candidate): string {
 
 /** A batch has one incarnation; its ids then decide, so that all members agree. */
 function isNewer(one: Candidate, other: Candidate): boolean {
+  // Revisions of two clusters say nothing about each other, and the own one comes first.
+  if (one.cluster !== other.cluster) return false;
   return one.incarnation === other.incarnation ? one.id > other.id : one.incarnation > other.incarnation;
 }

@@ -82,6 +82,13 @@ export function checkServicePrefix(field: string, prefix: string): void {
   checkPattern(field, prefix, serviceAlphabet, 'a-z, 0-9, "-", "." and "_"');
 }
 
+/** Of another cluster: it is one label of a name in DNS. */
+export function checkClusterName(field: string, name: string): void {
+  checkPresent(field, name);
+  checkBytesMax(field, name, apiBounds.hostLabelBytesMax);
+  checkPattern(field, name, /^[a-z0-9_-]*$/, 'a-z, 0-9, "_" and "-"');
+}
+
 export function checkInstanceId(field: string, id: string): void {
   checkPresent(field, id);
   checkBytesMax(field, id, apiBounds.idBytesMax);

@@ -1,7 +1,24 @@
+import { X509Certificate } from 'node:crypto';
 import { invalidField } from '../base/errors.ts';
-import type { Policy, RoutePolicy, TlsPolicy } from '../state-machine/policy-table.ts';
+import { pemParts } from '../base/pem.ts';
+import {
+  allServices,
+  type FallbackPolicy,
+  type Policy,
+  type RoutePolicy,
+  type TlsPolicy,
+} from '../state-machine/policy-table.ts';
 import { apiBounds } from './bounds.ts';
-import { checkBytesMax, checkedNamespace, checkOneOf, checkRange, checkReason, checkService } from './field-checks.ts';
+import {
+  checkBytesMax,
+  checkClusterName,
+  checkedNamespace,
+  checkHostPort,
+  checkOneOf,
+  checkRange,
+  checkReason,
+  checkService,
+} from './field-checks.ts';
 import type { Decoded } from './message-table.ts';
 import { consistencyOf } from './parse-reads.ts';
 import { tables } from './request-tables.ts';
@@ -17,26 +34,64 @@ export function parseSetPolicy(bytes: Uint8Array): SetPolicyRequest {
   const { values } = decodeRequest(tables.SetPolicyRequest, bytes);
   const { reason, service } = values;
   const namespace = checkedNamespace('namespace', values.namespace);
-  checkService('service', service);
+  if (service !== allServices || values.fallback === undefined) checkService('service', service);
   checkReason('reason', reason);
   return { namespace, service, policy: policyIn(values), reason };
+}
+
+export function parseSetRemote(bytes: Uint8Array): SetPolicyRequest {
+  const { ca, gateway, name, reason, servers } = decodeRequest(tables.SetRemoteRequest, bytes).values;
+  checkClusterName('name', name);
+  checkReason('reason', reason);
+  for (const [i, server] of servers.entries()) checkHostPort(`servers[${i}]`, server);
+  if (gateway !== '') checkHostPort('gateway', gateway);
+  if (servers.length === 0 && ca + gateway !== '') throw invalidField('servers', 'is required');
+  return { namespace: '', service: name, policy: { kind: 'remote', servers, ca: checkedCa(ca), gateway }, reason };
+}
+
+export function parseListRemotes(bytes: Uint8Array): void {
+  decodeRequest(tables.ListRemotesRequest, bytes);
+}
+
+/** Only the certificates: a key that was given by mistake must not get into the log. */
+function checkedCa(ca: string): string {
+  checkBytesMax('ca', ca, apiBounds.remoteCaBytesMax);
+  try {
+    const certificates = pemParts(ca).map((part) => new X509Certificate(part).toString());
+    if (ca === '' || certificates.length > 0) return certificates.join('');
+  } catch {
+    // The error below says what is wanted.
+  }
+  throw invalidField('ca', 'must be certificates as PEM, and nothing else; give the ca.crt of that cluster');
 }
 
 export function parseListPolicies(bytes: Uint8Array): ListPoliciesRequest {
   const { values } = decodeRequest(tables.ListPoliciesRequest, bytes);
   const { history, service } = values;
   const namespace = checkedNamespace('namespace', values.namespace);
-  if (history || service !== '') checkService('service', service);
+  if (service !== allServices && (history || service !== '')) checkService('service', service);
   const freshness = { consistency: consistencyOf(values.consistency), minRevision: values.min_revision };
   return { namespace, service, history, ...freshness };
 }
 
-function policyIn({ route, tls }: Given): Policy {
-  checkOneOf('policy', { route, tls });
-  const [kind, given] = route === undefined ? ['tls', tls] : ['route', route];
-  // Without these fields, the policy would do something else than was ordered.
-  if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
+function policyIn({ fallback, route, tls }: Given): Policy {
+  const kinds = { route, tls, fallback };
+  checkOneOf('policy', kinds);
+  for (const [kind, given] of Object.entries(kinds)) {
+    // Without these fields, the policy would do something else than was ordered.
+    if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
+  }
+  if (fallback !== undefined) return fallbackOf(fallback);
   return tls === undefined ? routeOf(route) : tlsOf(tls);
+}
+
+function fallbackOf({ values: { at_least: atLeast, clusters } }: NonNullable<Given['fallback']>): FallbackPolicy {
+  for (const [i, cluster] of clusters.entries()) {
+    checkClusterName(`fallback.clusters[${i}]`, cluster);
+    if (clusters.indexOf(cluster) < i) throw invalidField(`fallback.clusters[${i}]`, 'is named twice; name it once');
+  }
+  checkRange('fallback.at_least', atLeast, 0, apiBounds.fallbackAtLeastMax);
+  return { kind: 'fallback', clusters, atLeast: atLeast || 1 };
 }
 
 function routeOf(route: Given['route']): RoutePolicy {

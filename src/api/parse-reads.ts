@@ -5,6 +5,7 @@ import { apiBounds } from './bounds.ts';
 import {
   checkBytesMax,
   checkClusterId,
+  checkClusterName,
   checkInstanceId,
   checkNotZero,
   checkOneOf,
@@ -128,7 +129,13 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
     throw invalidField(joinPath(path, 'service_prefix'), 'is set together with service, set only one of them');
   }
   checkClusterId(joinPath(path, 'cluster_id'), values.cluster_id);
-  const { progress_interval_ms: progressIntervalMs } = values;
+  const { cluster, fallback, progress_interval_ms: progressIntervalMs } = values;
+  if (cluster !== '') checkClusterName(joinPath(path, 'cluster'), cluster);
+  if ((cluster !== '' || fallback) && values.service === '') {
+    throw invalidField(joinPath(path, 'service'), 'is required: other clusters are followed service by service');
+  }
+  if (cluster !== '' && fallback)
+    throw invalidField(joinPath(path, 'fallback'), 'is set together with cluster, set only one of them');
   if (progressIntervalMs > 0 && progressIntervalMs < apiBounds.progressIntervalMsMin) {
     const allowed = `0 (never) or at least ${apiBounds.progressIntervalMsMin}`;
     throw invalidField(joinPath(path, 'progress_interval_ms'), `is ${progressIntervalMs}, must be ${allowed}`);
@@ -143,6 +150,8 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
     clusterId: values.cluster_id,
     consistency: consistencyOf(values.consistency),
     once: values.once,
+    ...(cluster !== '' && { cluster }),
+    ...(fallback && { fallback }),
     ...(values.obeys_routes && { obeysRoutes: true }),
     progressIntervalMs,
   };

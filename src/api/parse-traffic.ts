@@ -5,6 +5,7 @@ import type { ServiceName } from '../state-machine/interfaces.ts';
 import { apiBounds } from './bounds.ts';
 import {
   checkBytesMax,
+  checkClusterName,
   checkedNamespace,
   checkEndpointName,
   checkInstanceId,
@@ -33,7 +34,8 @@ import type {
 
 export function parseResolve(bytes: Uint8Array): ResolveRequest {
   const values = decodeRequest(tables.ResolveRequest, bytes).values;
-  const { caller, endpoint, limit, protocol, zone } = values;
+  const { caller, cluster, endpoint, limit, protocol, zone } = values;
+  if (cluster !== '') checkClusterName('cluster', cluster);
   const name = serviceOf(values);
   if (endpoint !== '') checkEndpointName('endpoint', endpoint);
   if (protocol !== '') checkProtocol('protocol', protocol);
@@ -42,6 +44,7 @@ export function parseResolve(bytes: Uint8Array): ResolveRequest {
   checkBytesMax('caller', caller, apiBounds.callerBytesMax);
   return {
     ...name,
+    ...(cluster !== '' && { cluster }),
     endpoint,
     protocol,
     zone,

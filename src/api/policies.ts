@@ -32,13 +32,18 @@ export async function changePolicy(
   const { actor, deadlineMs, origin } = caller;
   await needFeature(replica, policy.kind, 'policies');
   if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
-  const target = serviceTarget(request);
+  const isRemote = policy.kind === 'remote';
+  const target = isRemote ? service : serviceTarget(request);
   const result = await writeAllowed(access, replica, {
     body: tableChange(policyTableName, encodePolicyCommand({ kind: 'set', namespace, service, policy }), policy.kind),
     caller,
     reason,
     requestId: '',
-    subject: { method: 'SetPolicy', services: () => [target], target: `${target} (${policy.kind})` },
+    subject: {
+      method: isRemote ? 'SetRemote' : 'SetPolicy',
+      services: () => [target],
+      target: `${target} (${policy.kind})`,
+    },
   });
   if (result.kind !== 'table-changed') throw new InvariantError(`SetPolicy answered with ${result.kind}`);
   const { existed } = decodePolicyResult(result.result);
@@ -71,7 +76,19 @@ export function countOverdueRoutes(state: Registry, nowMs: number): number {
 
 function checkRoom(state: Registry, request: SetPolicyRequest): void {
   const table = state.table(policyTableName);
-  const { kind } = request.policy;
+  const { policy } = request;
+  const { kind } = policy;
+  const isRemote = (name: string): boolean => policyOf(table, 'remote', { namespace: '', service: name }) !== undefined;
+  const unknown = kind === 'fallback' ? policy.clusters.find((cluster) => !isRemote(cluster)) : undefined;
+  if (unknown !== undefined) {
+    throw invalidField(
+      'fallback.clusters',
+      `has ${unknown}, which is no remote; add it first: \`rollcall remote add\``,
+    );
+  }
+  if (kind === 'remote' && table.count(kind) >= apiBounds.remotesMax && !isRemote(request.service)) {
+    throw invalidField('name', `would be one more than the ${apiBounds.remotesMax} remotes that a cluster can have`);
+  }
   if (table.size.followed < apiBounds.policiesMax || policyOf(table, kind, request) !== undefined) return;
   const problem = `would be one more than the ${apiBounds.policiesMax} policies that a cluster can have`;
   throw invalidField(kind, `${problem}; remove some first`);

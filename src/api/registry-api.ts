@@ -52,7 +52,7 @@ import type {
   WatchSession,
 } from './types.ts';
 import { WatchRooms } from './watch-rooms.ts';
-import { HubWatchSession } from './watch-session.ts';
+import { HubWatchSession, type WatchSessionOptions } from './watch-session.ts';
 
 /** Opens the streams of sessions. Throws RollcallError OVERLOADED if there are too many. */
 export interface SessionOpener {
@@ -60,6 +60,8 @@ export interface SessionOpener {
 }
 
 export interface RegistryApiOptions {
+  /** Default: there are no other clusters. */
+  readonly elsewhere?: WatchSessionOptions['elsewhere'];
   readonly replica: Replica;
   readonly hub: WatchHub;
   readonly admission: Admission;
@@ -79,6 +81,7 @@ type ResultOf<Kind extends CommandResult['kind']> = Extract<CommandResult, { rea
 export class ReplicatedRegistryApi implements RegistryApi {
   readonly #replica: Replica;
   readonly #hub: WatchHub;
+  readonly #elsewhere: WatchSessionOptions['elsewhere'];
   readonly #admission: Admission;
   readonly #sessions: SessionOpener;
   readonly #access: Access | undefined;
@@ -87,6 +90,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   constructor(options: RegistryApiOptions) {
     this.#replica = options.replica;
     this.#hub = options.hub;
+    this.#elsewhere = options.elsewhere;
     this.#admission = options.admission;
     this.#sessions = options.sessions;
     this.#access = options.access;
@@ -303,7 +307,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
 
   openWatch(sink: WatchSink, caller: Caller): WatchSession {
     const parts = { replica: this.#replica, hub: this.#hub, rooms: this.#rooms, access: this.#access };
-    return new HubWatchSession({ ...parts, sink, caller });
+    return new HubWatchSession({ ...parts, elsewhere: this.#elsewhere, sink, caller });
   }
 
   /** Proposes one command; a refusal by apply becomes the error of that reason. */

@@ -25,6 +25,7 @@ export const tables = requestTables({
     protocols: filterEndpointsMax,
     except: apiBounds.filterExceptionsMax,
   },
+  Fallback: { clusters: policyBounds.clustersMax },
   HealthCheck: { headers: apiBounds.checkHeadersMax },
   InstanceSpec: {
     endpoints: apiBounds.endpointsMax,
@@ -38,6 +39,7 @@ export const tables = requestTables({
   Route: { shares: policyBounds.sharesMax },
   Rule: { verbs: Verb.length },
   ServiceTls: { names: policyBounds.tlsNamesMax },
+  SetRemoteRequest: { servers: policyBounds.serversMax },
   SessionWrite: { operations: apiBounds.sessionOperationsMax },
   TxnConfigRequest: { compare: operationsMax, then: operationsMax, otherwise: operationsMax },
 });

@@ -4,7 +4,7 @@ import type { ViewMatcher } from '../filter/types.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
 import { specOf } from '../state-machine/view-codec.ts';
 import { apiBounds } from './bounds.ts';
-import type { SetQuery } from './service-sets.ts';
+import type { PlacedQuestion } from './cluster-view.ts';
 
 /** What a name of DNS or xDS asks for. Its form alone decides that, so no registration can take over another's name. */
 export interface NamedService extends ServiceName {
@@ -36,8 +36,9 @@ export function serviceOfPath(path: string): NamedService | undefined {
   return others.length === 0 && isValid(named) ? named : undefined;
 }
 
-export function queryOf({ endpoint, namespace, service, tag }: NamedService): SetQuery {
-  return { namespace, service, endpoint, protocol: '', matcher: tag === '' ? matchAll : withTag(tag) };
+export function queryOf({ cluster, endpoint, namespace, service, tag }: NamedService): PlacedQuestion {
+  const matcher = tag === '' ? matchAll : withTag(tag);
+  return { namespace, service, endpoint, protocol: '', matcher, ...(cluster !== '' && { cluster }) };
 }
 
 /** `[_PORT._PROTOCOL.]SERVICE.NAMESPACE` */

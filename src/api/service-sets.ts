@@ -1,4 +1,5 @@
-import { type CallableSet, callableSet, isCallable } from '../base/choose-instances.ts';
+import { type CallableSet, callableSet } from '../base/choose-instances.ts';
+import { countCallable } from '../base/fallback.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { apiBounds } from './bounds.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
@@ -127,6 +128,6 @@ function wantedOf(view: Uint8Array, query: SetQuery): Candidate | undefined {
 function setOf(byId: Candidates, revision: number, readTo: number): KnownSet {
   const all = [...byId.values()];
   const set = callableSet(all);
-  const callable = set.degraded ? set.instances.filter(isCallable).length : set.instances.length;
+  const callable = countCallable(set);
   return { set, all, registered: all.length, callable, revision, readTo, byId };
 }

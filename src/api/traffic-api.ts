@@ -1,6 +1,8 @@
 import type { Access } from '../auth/access.ts';
 import type { GuardedMethod } from '../auth/permissions.ts';
 import { chooseInstances } from '../base/choose-instances.ts';
+import { invalidField } from '../base/errors.ts';
+import { calledNow } from '../base/fallback.ts';
 import type { Random } from '../base/random.ts';
 import { matchAll } from '../filter/compile-filter.ts';
 import type { ChecksReport, HealthReport, HealthReports } from '../health/types.ts';
@@ -10,12 +12,15 @@ import type { ServiceName } from '../state-machine/interfaces.ts';
 import type { Admission } from './admission.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
+import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
 import { answerForExplanations, explainInstances } from './explain.ts';
 import { needFeature } from './caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from './fresh-state.ts';
 import { answerForWatchers, listWatchers } from './list-watchers.ts';
 import { changePolicy, readPolicies } from './policies.ts';
+import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
+import { assertKnown } from './remote-watches.ts';
 import type { ServiceView } from './service-view.ts';
 import type {
   DrainAnswer,
@@ -24,6 +29,7 @@ import type {
   ExplainRequest,
   ListPoliciesAnswer,
   ListPoliciesRequest,
+  ListRemotesAnswer,
   ListWatchersAnswer,
   ListWatchersRequest,
   ResolveAnswer,
@@ -41,6 +47,7 @@ export interface TrafficApiOptions {
   readonly replica: Replica;
   readonly hub: WatcherSource;
   readonly view: ServiceView;
+  readonly clusters: ClusterView;
   readonly admission: Admission;
   readonly random: Random;
   /** What this member checks. */
@@ -73,20 +80,36 @@ export class ReplicatedTrafficApi implements TrafficApi {
   }
 
   resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer> {
-    return this.#read('Resolve', request, request, caller, () => {
-      const { random, replica, view } = this.#options;
-      const { namespace, service, zone, countMax, consistency } = request;
-      const { set, registered, callable } = view.read(request);
-      const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
-      return {
-        header: readHeader(replica, consistency),
-        endpoints: set.instances.length === 0 ? [] : chooseInstances(set, { zone, seed, countMax }),
-        degraded: set.degraded,
-        known: replica.state.isKnown(namespace, service),
-        registered,
-        callable,
-      };
-    });
+    const { clusters } = this.#options;
+    const attempt = (): Promise<ResolveAnswer | undefined> =>
+      this.#read('Resolve', request, request, caller, () =>
+        clusters.isPending(request) ? undefined : this.#resolved(request),
+      );
+    // It waits outside the admission: a slow cluster elsewhere must not keep others from reading here.
+    const again = (): Promise<ResolveAnswer> => clusters.known(request).then(() => this.resolve(request, caller));
+    return attempt().then((answer) => answer ?? again());
+  }
+
+  #resolved(request: ResolveRequest): ResolveAnswer {
+    const { clusters, random, replica } = this.#options;
+    const { cluster, consistency, countMax, namespace, service, zone } = request;
+    const { set, registered, callable } = clusters.read(request);
+    const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
+    const parts = calledNow(set.parts);
+    const answer = {
+      header: readHeader(replica, consistency),
+      endpoints: set.instances.length === 0 ? [] : chooseInstances({ parts }, { zone, seed, countMax }),
+      degraded: set.degraded,
+      known: set.instances.length > 0 || replica.state.isKnown(namespace, service),
+      registered,
+      callable,
+    };
+    if (cluster === undefined) return answer;
+    if (clusters.isOwn(cluster)) return { ...answer, place: { cluster, gateway: '', isStale: false } };
+    const there = clusters.elsewhere(cluster, request);
+    assertKnown(there);
+    const header = { ...answer.header, consistency: 'stale', ageMs: there.ageMs } as const;
+    return { ...answer, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
   }
 
   explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer> {
@@ -100,9 +123,11 @@ export class ReplicatedTrafficApi implements TrafficApi {
           ? state.views(namespace, service, afterId, pageSize, explainedBytesMax)
           : { views: one === undefined ? [] : [one], more: false };
       const whole = view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
+      const fallback = fallbackReport(this.#options.clusters, request);
       const answer = {
+        ...(fallback && { fallback }),
         header: readHeader(replica, consistency),
-        known: state.isKnown(namespace, service),
+        known: fallback !== undefined || state.isKnown(namespace, service),
         more,
         degraded: whole.set.degraded,
         drains: [...drainsOf(state.table(drainTableName), namespace, service)],
@@ -136,6 +161,29 @@ export class ReplicatedTrafficApi implements TrafficApi {
       const { existed, revision } = await changePolicy(this.#options, request, caller);
       return { header: writeHeader(replica, revision), existed };
     });
+  }
+
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+    if (!this.#options.clusters.isOwn(request.service)) return this.setPolicy(request, caller);
+    return Promise.reject(invalidField('name', 'is the name of this cluster; choose another one'));
+  }
+
+  listRemotes(_request: void, caller: Caller): Promise<ListRemotesAnswer> {
+    const { access, clusters, replica } = this.#options;
+    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    return this.#read(
+      'ListRemotes',
+      { namespace: '', service: '' },
+      { consistency: 'stale', minRevision: 0 },
+      caller,
+      () => {
+        const { remoteListedMax } = apiBounds;
+        const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
+        const active = activeFallbacks(clusters, seen).slice(0, remoteListedMax);
+        const remotes = seen.map((report) => ({ ...report, services: report.services.slice(0, remoteListedMax) }));
+        return { header: readHeader(replica, 'stale'), clusterName: clusters.name, remotes, active };
+      },
+    );
   }
 
   listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer> {

@@ -4,6 +4,7 @@ import type { Drain, DrainSelector } from '../state-machine/condition-codec.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../state-machine/policy-table.ts';
 import type { Freshness } from './fresh-state.ts';
+import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header } from './types.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
@@ -17,6 +18,8 @@ export interface ResolveRequest extends ServiceName, Freshness {
   /** Who wants the same instances each time; '': another order each time. */
   readonly caller: string;
   readonly matcher: ViewMatcher;
+  /** As in PlacedQuestion. */
+  readonly cluster?: string;
 }
 
 /** An instance with the endpoint at which to call it. */
@@ -30,6 +33,8 @@ export interface ResolvedEndpoint {
   readonly weight: number;
   readonly zone: string;
   readonly version: string;
+  /** Absent: this one. */
+  readonly cluster?: string;
 }
 
 export interface ResolveAnswer {
@@ -42,6 +47,28 @@ export interface ResolveAnswer {
   readonly registered: number;
   /** Those of them that are callable. */
   readonly callable: number;
+  /** If the request names a cluster. */
+  readonly place?: { readonly cluster: string; readonly gateway: string; readonly isStale: boolean };
+}
+
+/** Where the calls to a service with a fallback go: rollcall.v1.FallbackReport. */
+export interface FallbackReport extends ServiceName {
+  readonly atLeast: number;
+  readonly callable: number;
+  readonly places: readonly {
+    readonly cluster: string;
+    readonly percent: number;
+    readonly callable: number;
+    readonly problem: string;
+    readonly hasGateway: boolean;
+  }[];
+}
+
+export interface ListRemotesAnswer {
+  readonly header: Header;
+  readonly clusterName: string;
+  readonly remotes: readonly RemoteReport[];
+  readonly active: readonly FallbackReport[];
 }
 
 export interface ExplainRequest extends ServiceName, Freshness {
@@ -66,6 +93,7 @@ export interface ExplainAnswer {
   readonly more: boolean;
   readonly degraded: boolean;
   readonly drains: readonly Drain[];
+  readonly fallback?: FallbackReport;
 }
 
 export interface DrainRequest extends ServiceName {
@@ -142,6 +170,8 @@ export interface TrafficApi {
   undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer>;
   setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
   listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer>;
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
+  listRemotes(request: void, caller: Caller): Promise<ListRemotesAnswer>;
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
   /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number>;

@@ -215,6 +215,10 @@ export interface WatchCreateRequest extends Omit<WatchSpec, 'linearizable' | 're
   /** The cluster of `resumeRevision`; '' if the client does not know it. */
   readonly clusterId: string;
   readonly consistency: Consistency;
+  /** Follow the service in this other cluster. */
+  readonly cluster?: string;
+  /** Follow it in the clusters of its fallback. */
+  readonly fallback?: boolean;
 }
 
 /**

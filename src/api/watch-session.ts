@@ -6,7 +6,9 @@ import type { Replica } from '../replica/types.ts';
 import type { WatchSink, WatchStream } from '../watch/types.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import { apiBounds } from './bounds.ts';
+import type { ClusterView } from './cluster-view.ts';
 import { isOfAnother } from './clusters.ts';
+import { type RemoteWatchParts, RemoteWatches } from './remote-watches.ts';
 import type { Caller, WatchCreateRequest, WatchSession } from './types.ts';
 import type { RoomHolder, WatchRooms } from './watch-rooms.ts';
 
@@ -19,6 +21,8 @@ export interface WatchSessionOptions {
   readonly caller: Caller;
   /** Undefined: everybody may watch everything. */
   readonly access: Access | undefined;
+  /** Undefined: there are no other clusters. */
+  readonly elsewhere?: (Pick<RemoteWatchParts, 'clock'> & { readonly clusters: ClusterView }) | undefined;
 }
 
 /** The watches of one client stream. Each waits until the state is fresh enough, then opens in the hub. */
@@ -30,19 +34,26 @@ export class HubWatchSession implements WatchSession, RoomHolder {
   readonly #stream: WatchStream;
   /** Watches that wait for a barrier or a revision. Requests distinguish watches with the same id. */
   readonly #opening = new Map<Uint64, WatchCreateRequest>();
+  readonly #elsewhere: WatchSessionOptions['elsewhere'];
+  /** Made for the first watch of another cluster. */
+  #remote: RemoteWatches | undefined;
+  readonly #sink: WatchSink;
+  #isWritable = true;
   #closed = false;
 
-  constructor({ replica, hub, sink, rooms, caller, access }: WatchSessionOptions) {
+  constructor({ replica, hub, sink, rooms, caller, access, elsewhere }: WatchSessionOptions) {
+    this.#elsewhere = elsewhere;
+    this.#sink = { send: (response) => (this.#isWritable = sink.send(response)) };
     this.#replica = replica;
     this.#rooms = rooms;
     this.#caller = caller;
     this.#access = access;
-    this.#stream = hub.open(sink, { identity: caller.actor, origin: caller.origin });
+    this.#stream = hub.open(this.#sink, { identity: caller.actor, origin: caller.origin });
     rooms.enter(caller.origin, this);
   }
 
   get held(): number {
-    return this.#opening.size + this.#stream.watches + this.#stream.endings;
+    return this.#opening.size + (this.#remote?.size ?? 0) + this.#stream.watches + this.#stream.endings;
   }
 
   get idle(): boolean {
@@ -58,7 +69,7 @@ export class HubWatchSession implements WatchSession, RoomHolder {
   create(request: WatchCreateRequest): void {
     if (this.#closed) return;
     const { watchId } = request;
-    if (this.#opening.has(watchId) || this.#stream.has(watchId)) {
+    if (this.#opening.has(watchId) || this.#stream.has(watchId) || this.#remote?.remove(watchId) === true) {
       // The client could not distinguish two watches with the same id: ends both.
       this.#opening.delete(watchId);
       const problem = `is ${watchId}, which is already open on this stream; both watches have ended, choose another id`;
@@ -85,7 +96,7 @@ export class HubWatchSession implements WatchSession, RoomHolder {
   }
 
   cancel(watchId: Uint64): void {
-    if (this.#opening.delete(watchId)) this.#stream.fail(watchId);
+    if (this.#opening.delete(watchId) || this.#remote?.remove(watchId) === true) this.#stream.fail(watchId);
     else this.#stream.cancel(watchId);
   }
 
@@ -103,18 +114,22 @@ export class HubWatchSession implements WatchSession, RoomHolder {
   }
 
   drained(): void {
+    this.#isWritable = true;
     this.#stream.drained();
+    this.#remote?.drained();
   }
 
   close(): void {
     this.#closed = true;
     this.#opening.clear();
+    this.#remote?.close();
     this.#stream.close();
     this.#rooms.leave(this.#caller.origin, this);
   }
 
   async #open(request: WatchCreateRequest): Promise<void> {
     const { watchId } = request;
+    if (this.#isRemote(request)) return this.#openRemote(request);
     // A revision of another cluster means nothing here, whether it is higher or lower.
     const isForeign = isOfAnother(this.#replica, request.clusterId);
     // What the caller could not see for a while may be missing behind an older revision.
@@ -137,6 +152,32 @@ export class HubWatchSession implements WatchSession, RoomHolder {
       this.#stream.create({ ...request, resumeRevision, replaces, linearizable });
     } catch (error) {
       this.#failWith(watchId, error);
+    }
+  }
+
+  #isRemote({ cluster = '', fallback = false }: WatchCreateRequest): boolean {
+    return fallback || !(this.#elsewhere?.clusters.isOwn(cluster) ?? cluster === '');
+  }
+
+  async #openRemote(request: WatchCreateRequest): Promise<void> {
+    const replica = this.#replica;
+    try {
+      // A member that has just started knows neither remotes nor fallbacks for certain.
+      await this.#fresh(0, replica.ageMs() === unknownAgeMs);
+      this.#access?.check('Watch', this.#caller, () => [scopeOf(request)]);
+      if (this.#elsewhere === undefined) throw invalidField('create.cluster', 'is set, and there is no other cluster');
+      if (!this.#takeOpening(request)) return;
+      this.#remote ??= new RemoteWatches({
+        ...this.#elsewhere,
+        sink: this.#sink,
+        isWritable: () => this.#isWritable,
+        sender: () => ({ member: replica.memberId, clusterId: replica.clusterId }),
+        onEnded: (watchId, error) => this.#stream.fail(watchId, error),
+      });
+      this.#remote.create(request);
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      if (this.#takeOpening(request)) this.#failWith(request.watchId, error);
     }
   }
 

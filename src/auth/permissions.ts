@@ -54,6 +54,9 @@ export const permissions = {
   SetPolicy: { on: 'each', verb: 'operate' },
   /** Without a service, it lists what the caller may read. */
   ListPolicies: { on: 'each', verb: 'read' },
+  /** It decides where members send their tokens. */
+  SetRemote: { on: 'all', verb: 'admin' },
+  ListRemotes: { on: 'some', verb: 'read' },
   ListWatchers: { on: 'each', verb: 'read' },
   ReportHealth: { on: 'each', verb: 'register' },
   Status: { on: 'some', verb: 'read' },

@@ -50,6 +50,11 @@ export interface Wish {
   readonly key?: string | undefined;
   /** Ids of instances that this call has tried. */
   readonly except?: ReadonlySet<string> | undefined;
+  /**
+   * `own`: no other cluster. `gateways`: also the gateways of others. Default: instances, wherever they are.
+   * @internal
+   */
+  readonly reach?: 'own' | 'gateways' | undefined;
 }
 
 export const balancerBounds = {

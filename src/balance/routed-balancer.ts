@@ -8,6 +8,9 @@ import { evenRoll } from './shares.ts';
 export interface TargetPart<T> {
   /** Unique among the parts, and the same from update to update. */
   readonly name: string;
+  /** Undefined: the caller's own. */
+  readonly cluster: string | undefined;
+  readonly isGateway: boolean;
   /** 0: only called if there is no other. */
   readonly share: number;
   readonly targets: readonly T[];
@@ -15,16 +18,14 @@ export interface TargetPart<T> {
   readonly nearRegistered: number;
 }
 
-interface Lane<T extends Target> {
-  readonly name: string;
-  readonly share: number;
+interface Lane<T extends Target> extends Omit<TargetPart<T>, 'nearRegistered' | 'targets'> {
   readonly balancer: Balancer<T>;
 }
 
 /** Keeps the hash that chooses a version apart from the one that chooses an instance. */
 const versionSalt = 0x5bd1e995;
 
-/** Chooses the version of a call first, as the route of the service says, and then an instance of that version. */
+/** Chooses cluster and version of a call first, as fallback and route say, and then an instance. */
 export class RoutedBalancer<T extends Target> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
@@ -43,18 +44,22 @@ export class RoutedBalancer<T extends Target> {
   update(parts: readonly TargetPart<T>[], nowMs: number): void {
     const before = new Map(this.#lanes.map(({ balancer, name }) => [name, balancer]));
     this.#byTarget = new Map();
-    this.#lanes = parts.map(({ name, nearRegistered, share, targets }) => {
-      const balancer = before.get(name) ?? new Balancer<T>(this.#options, this.#roll);
+    this.#lanes = parts.map(({ nearRegistered, targets, ...part }) => {
+      const balancer = before.get(part.name) ?? new Balancer<T>(this.#options, this.#roll);
       balancer.update(targets, nowMs, nearRegistered);
       if (parts.length > 1) for (const { id } of targets) this.#byTarget.set(id, balancer);
-      return { name, share, balancer };
+      return { ...part, balancer };
     });
   }
 
   /** The instance for the next call; undefined if there is none besides those of `except`. */
   pick(nowMs: number, wish: Wish = {}): T | undefined {
-    if (this.#lanes.length < 2) return this.#lanes[0]?.balancer.pick(nowMs, wish);
-    let left = this.#lanes;
+    const [first] = this.#lanes;
+    if (this.#lanes.length < 2 && first?.cluster === undefined) return first?.balancer.pick(nowMs, wish);
+    const { reach } = wish;
+    let left = this.#lanes.filter(({ cluster, isGateway }) =>
+      reach === 'own' ? cluster === undefined : !isGateway || reach === 'gateways',
+    );
     let roll = this.#rollFor(wish.key);
     while (left.length > 0) {
       const lane = partAt(left, roll) ?? left[0];

@@ -101,10 +101,10 @@ function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
  * Versions without a share come last. Within a version, the order is that of `chooseFrom`.
  */
 export function chooseInstances<Instance extends Choosable>(
-  { instances, parts }: Pick<CallableSet<Instance>, 'instances' | 'parts'>,
+  { parts }: Pick<CallableSet<Instance>, 'parts'>,
   wish: Wish,
 ): Instance[] {
-  if (parts.length < 2) return chooseFrom(instances, wish);
+  if (parts.length < 2) return chooseFrom(parts[0]?.instances ?? [], wish);
   let left = parts.map(({ instances: own, share }) => ({ share, queue: chooseFrom(own, wish).reverse() }));
   const chosen: Instance[] = [];
   const seedHash = idHashOf(wish.seed);

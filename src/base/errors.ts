@@ -62,6 +62,8 @@ export const reasonCodes = {
   OUTCOME_UNKNOWN: 'UNAVAILABLE',
   /** The member has not applied the requested revision yet. */
   MEMBER_BEHIND: 'UNAVAILABLE',
+  /** Another cluster has not said yet what it has of the service. */
+  REMOTE_UNAVAILABLE: 'UNAVAILABLE',
   /** The state of the member differs from that of the majority, so it serves nothing. */
   MEMBER_FENCED: 'UNAVAILABLE',
   /** The change of the members is not possible. The fact `problem` gives the cause. */

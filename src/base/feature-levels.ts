@@ -60,7 +60,7 @@ export const featureLevels = {
   'service-underscore': 8,
   /** The first endpoint of an instance may have the port 0, which nobody may call. */
   'no-port': 8,
-  /** Services have policies, instances have the mark of their route, and watchers say whether they obey it. */
+  /** There are policies and other clusters, instances have the mark of a route, and watchers say if they obey it. */
   policies: 8,
 } as const satisfies Record<string, number>;
 

@@ -15,6 +15,8 @@ export interface Routed {
 export interface RoutePart<Instance> {
   /** '': the versions that the route does not name. */
   readonly version: string;
+  /** Absent: this one. */
+  readonly cluster?: string;
   /** The shares of all parts add up to 1. 0: only called if there is no other instance. */
   readonly share: number;
   readonly instances: readonly Instance[];

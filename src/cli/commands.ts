@@ -9,6 +9,8 @@ import { addDeregisterCommand } from './registry/deregister-command.ts';
 import { addDevCommand } from './serve/dev-command.ts';
 import { addDrainCommand } from './registry/drain-command.ts';
 import { addExplainCommand } from './registry/explain-command.ts';
+import { addFallbackCommand } from './registry/fallback-command.ts';
+import { addRemoteCommand } from './cluster/remote-command.ts';
 import { addGatewayCommand } from './serve/gateway-command.ts';
 import { addHealthCommand } from './cluster/health-command.ts';
 import { addHistoryCommand } from './registry/history-command.ts';
@@ -54,6 +56,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>
     explain: addExplainCommand,
     drain: addDrainCommand,
     route: addRouteCommand,
+    fallback: addFallbackCommand,
     secure: addSecureCommand,
     gateway: addGatewayCommand,
   },
@@ -71,6 +74,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>
   'Members:': {
     status: addHealthCommand,
     cluster: addClusterCommand,
+    remote: addRemoteCommand,
     top: addTopCommand,
     snapshot: addSnapshotCommand,
     certs: addCertsCommand,

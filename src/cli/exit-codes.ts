@@ -160,6 +160,8 @@ function hintByReason(error: ClientError, takesStale: boolean): string {
     case 'OUTCOME_UNKNOWN':
     case 'BROKEN':
       return lookHint;
+    case 'REMOTE_UNAVAILABLE':
+      return 'see how this cluster gets on with the other: `rollcall remote list`';
     case 'MEMBER_BEHIND':
       return `try again, or name another member with --server; see how far each is: \`${status}\``;
     case 'OVERLOADED':

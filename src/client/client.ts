@@ -50,6 +50,7 @@ import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
 import { listPolicies, setPolicy } from './traffic/policies.ts';
+import { listRemotes, setRemote } from './traffic/remotes.ts';
 import * as traffic from './traffic/traffic.ts';
 import type * as types from './types.ts';
 import type { CallKind } from './calls/unary-calls.ts';
@@ -239,7 +240,7 @@ export class RollcallClient {
     return traffic.undrain((...call) => this.#call(...call), service, options);
   }
 
-  /** Sets or removes the route of a service, or the secrets for calls to it. */
+  /** Sets or removes the route of a service, its fallback, or the secrets for calls to it. */
   async setPolicy(service: string, options: types.SetPolicyOptions): Promise<types.PolicySet> {
     return setPolicy((...call) => this.#call(...call), service, options);
   }
@@ -247,6 +248,20 @@ export class RollcallClient {
   /** The policies of one service or of all, or the history of one service. */
   async listPolicies(options: types.ListPoliciesOptions = {}): Promise<types.PoliciesListed> {
     return listPolicies((...call) => this.#call(...call), options);
+  }
+
+  /** Names another cluster, or changes how it is reached. `null` forgets it. */
+  async setRemote(
+    name: string,
+    remote: types.Remote | null,
+    options: types.SetRemoteOptions = {},
+  ): Promise<types.PolicySet> {
+    return setRemote((...call) => this.#call(...call), name, remote, options);
+  }
+
+  /** How the current member gets on with the other clusters, and the fallbacks by which calls leave. */
+  async listRemotes(options: types.CallOptions = {}): Promise<types.RemotesListed> {
+    return listRemotes((...call) => this.#call(...call), options);
   }
 
   /** Who watches a service, and up to which revision each has acknowledged it. */
@@ -317,7 +332,7 @@ export class RollcallClient {
     checkArguments.watchSet('', options);
     const { progressIntervalMs = clientLimits.progressIntervalMs, onChange, onFailed, ...watchOptions } = options;
     const watch = this.watch({ ...watchOptions, progressIntervalMs });
-    return new WatchedSet(watch, { onChange, onFailed }, this.#clock);
+    return new WatchedSet(watch, { onChange, onFailed, onFallbacks: options.onFallbacks }, this.#clock);
   }
 
   /**

@@ -1,10 +1,12 @@
 import type { ClientError } from './client-error.ts';
 import type { RouteMark } from './traffic/policy-types.ts';
+import type { Elsewhere } from './traffic/remote-types.ts';
 import type { HealthCheck, InstanceCondition } from './traffic/traffic-types.ts';
 
 export type * from './admin/access-types.ts';
 export type * from './admin/cluster-types.ts';
 export type * from './traffic/policy-types.ts';
+export type * from './traffic/remote-types.ts';
 export type * from './traffic/traffic-types.ts';
 
 /** What every method takes. */
@@ -101,6 +103,8 @@ export interface Instance {
   readonly condition?: InstanceCondition;
   /** Its part in the route of its service. Absent: the service has no route. */
   readonly route?: RouteMark;
+  /** Only in watches with `cluster` or `fallback`. */
+  readonly elsewhere?: Elsewhere;
   /** The revision of its last registration. Pass it to update or deregister only this one. */
   readonly incarnation: number;
   readonly createRevision: number;
@@ -379,6 +383,10 @@ export interface WatchOptions extends CallOptions {
   readonly servicePrefix?: string | undefined;
   /** Only matching instances. If an instance stops matching, the watch reports `leaves`. */
   readonly filter?: InstanceFilter | undefined;
+  /** Needs `service`: its instances in this other cluster. Each change comes as a reset. */
+  readonly cluster?: string | undefined;
+  /** The same for all clusters of the fallback of `service`. The keys of `instances` then begin with the cluster. */
+  readonly fallback?: boolean | undefined;
   /** Say that you divide calls as `Instance.route` says: `rollcall route` names watchers that do not. */
   readonly obeysRoutes?: boolean | undefined;
   /** Acknowledge what the reader has applied: every batch except the current one. Default true. */
@@ -441,6 +449,8 @@ export interface WatchBatch {
    * (0) and no cause, and may name instances that the reader never received.
    */
   readonly coalesced: boolean;
+  /** @internal */
+  readonly hasFallbacks?: true;
 }
 
 /** How one instance of a watched set changed. */
@@ -448,15 +458,18 @@ export type SetChange =
   | { readonly kind: 'put'; readonly instance: Instance; readonly before: Instance | undefined }
   | { readonly kind: 'removed'; readonly before: Instance };
 
-export interface WatchedSetOptions extends CallOptions {
+export interface WatchedSetOptions extends CallOptions, Pick<WatchOptions, 'cluster' | 'fallback' | 'obeysRoutes'> {
+  /**
+   * Called with each batch while some service of the cluster has a fallback.
+   * @internal
+   */
+  readonly onFallbacks?: (() => void) | undefined;
   /** Default `default`. */
   readonly namespace?: string | undefined;
   /** Default: all services of the namespace. */
   readonly service?: string | undefined;
   readonly servicePrefix?: string | undefined;
   readonly filter?: InstanceFilter | undefined;
-  /** As in WatchOptions. */
-  readonly obeysRoutes?: boolean | undefined;
   /** Applies to the first snapshot. Default `linearizable`. */
   readonly consistency?: Consistency | undefined;
   /** How often an unchanged set is confirmed, ms, at least 100; default 5,000. Normally `ageMs` stays below it. */

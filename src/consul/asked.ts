@@ -7,7 +7,7 @@ export interface Asked {
   readonly parameters: Parameters;
   readonly caller: Caller;
   readonly namespace: string;
-  /** The name of this cluster. */
+  /** The name of this cluster, or of another one that the request asks for. */
   readonly datacenter: string;
   readonly request: IncomingMessage;
   /** Aborted when the client has gone. */

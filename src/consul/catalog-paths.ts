@@ -57,7 +57,7 @@ export class CatalogPaths implements Area {
     const { services } = this.#parts;
     switch (kind) {
       case 'datacenters':
-        return async ({ datacenter }) => ({ body: [datacenter] });
+        return async () => ({ body: services.datacenters() });
       case 'services':
         return (asked) => services.services(asked);
       case 'service/':

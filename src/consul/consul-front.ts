@@ -25,6 +25,7 @@ import { Members, type MembersOptions } from './members.ts';
 import { BadRequest, Parameters } from './parameters.ts';
 import { Registrations, type RegistrationsOptions, Unknown } from './registrations.ts';
 import { untilStarted } from './repeated.ts';
+import { remotePaths } from './remote-reads.ts';
 import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
 import { SessionPaths } from './session-paths.ts';
 import { Transactions } from './transactions.ts';
@@ -74,13 +75,15 @@ export class ConsulFront {
     try {
       const parameters = new Parameters(request);
       const [area = '', ...rest] = parameters.path.split('/');
-      const { clock, datacenter, replica } = this.#options;
+      const { clock, clusters, replica } = this.#options;
       // Those who ask for the status, or for stale answers, want to know at once.
       if (!this.#hasStarted && area !== 'status' && !parameters.isStale) {
         this.#hasStarted = await untilStarted(replica, clock);
       }
       const caller = await this.#options.callerOf(request, givenToken(request));
-      checkDatacenter(parameters.text('dc'), datacenter);
+      const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
+      if (!clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);
+      else if (!remotePaths.test(parameters.path)) throw unsupported(`/v1/${parameters.path} of another datacenter`);
       // Consul Enterprise has namespaces too.
       const namespace = checkedNamespace('ns', parameters.text('ns'));
       const asked = { parameters, caller, datacenter, namespace, request, signal: gone.signal };

@@ -1,3 +1,5 @@
+import type { ClusterView } from '../api/cluster-view.ts';
+import { checkService } from '../api/field-checks.ts';
 import type { ServiceCounts } from '../api/service-counts.ts';
 import type { ServiceQuestion, ServiceView } from '../api/service-view.ts';
 import type { Caller } from '../api/types.ts';
@@ -15,6 +17,7 @@ import { filterFor } from './filter.ts';
 import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
 import type { RegisteredInstances } from './registered.ts';
+import { remoteEntries } from './remote-reads.ts';
 import { SharedAnswers } from './shared-answers.ts';
 import { ServiceTags } from './service-tags.ts';
 import { type Check, catalogOf, entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
@@ -24,6 +27,7 @@ import { type Instance, nodeService, writtenIn } from './written.ts';
 export interface ServiceReadsOptions {
   readonly access: Access;
   readonly clock: Clock;
+  readonly clusters: ClusterView;
   readonly counts: Pick<ServiceCounts, 'follow'>;
   readonly datacenter: string;
   readonly members: Members;
@@ -52,6 +56,12 @@ export class ServiceReads {
     this.#shared = new SharedAnswers(clock);
     this.#tags = new ServiceTags(() => replica.state, clock);
     replica.onReplaced(() => this.#tags.clear());
+  }
+
+  /** This one first. */
+  datacenters(): string[] {
+    const { clusters } = this.#options;
+    return [clusters.name, ...clusters.reports().map(({ name }) => name)];
   }
 
   /** The names of all services, each with the tags of its instances. */
@@ -113,17 +123,28 @@ export class ServiceReads {
     const isOnNode = nodeTest(parameters);
     const filter = filterFor(parameters, [shownAs(sample)].flat()[0]);
     const question = allOf(namespace, service.toLowerCase());
-    const index = await this.#waiting.until(asked, {
-      revision: () => view.of(question, caller).revision,
-      changed: (since, signal) => view.next(question, since, caller, signal),
-    });
     const isWanted = (entry: ServiceEntry): boolean => {
       // An instance whose owner warns of it can be called, and does not pass.
       if (passing && !entry.Checks.every(({ Status: status }) => status === 'passing')) return false;
       const own = tags.length === 0 ? [] : entry.Service.Tags.map((tag) => tag.toLowerCase());
       return tags.every((tag) => own.includes(tag)) && isOnNode(entry.Node);
     };
-    // No other cluster shares its services.
+    if (asked.datacenter !== this.#options.datacenter) {
+      checkService('service', question.service);
+      const { entries, index } = await remoteEntries(this.#options, asked, question.service);
+      return {
+        index,
+        body: entries
+          .filter(isWanted)
+          .flatMap((entry) => shownAs(entry))
+          .filter(filter),
+      };
+    }
+    const index = await this.#waiting.until(asked, {
+      revision: () => view.of(question, caller).revision,
+      changed: (since, signal) => view.next(question, since, caller, signal),
+    });
+    // Rollcall has no peering.
     if (parameters.text('peer') !== '') return { index, body: [] };
     const read = async (): Promise<readonly object[]> => {
       const own = question.service === 'consul' ? members.entries(asked) : [];

@@ -1,6 +1,7 @@
+import type { ClusterView } from '../api/cluster-view.ts';
+import { assertKnown } from '../api/remote-watches.ts';
 import { type NamedService, queryOf, serviceOfLabels, serviceOfPath } from '../api/service-names.ts';
 import type { ServiceSet } from '../api/service-sets.ts';
-import type { ServiceView } from '../api/service-view.ts';
 import { RollcallError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { Replica } from '../replica/types.ts';
@@ -11,10 +12,9 @@ import { ServiceRecords } from './service-records.ts';
 
 export interface AnswererOptions {
   readonly replica: Pick<Replica, 'ageMs' | 'state'>;
-  readonly view: Pick<ServiceView, 'of'>;
+  readonly view: ClusterView;
   readonly given: Pick<GivenAnswers, 'note'>;
   readonly random: Random;
-  readonly clusterName: string;
   readonly domains: readonly string[];
   readonly ttlSeconds: number;
 }
@@ -52,7 +52,8 @@ export class DnsAnswerer {
     this.#domains = domains.sort((a, b) => b.length - a.length);
   }
 
-  answer(query: Query, asker: Asker): DnsAnswer {
+  /** A promise if the first answer of another cluster is on its way. */
+  answer(query: Query, asker: Asker): DnsAnswer | Promise<DnsAnswer> {
     const { ednsBytes = plainUdpBytes, labels, problem } = query;
     const domainLabels = this.#domains.find((domain) => endsWith(labels, domain))?.length ?? 0;
     const bytesMax = asker.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
@@ -73,7 +74,12 @@ export class DnsAnswerer {
   }
 
   /** @param labels Without the domain. */
-  #ofName(response: DnsResponse, query: Query, labels: readonly string[], asker: Asker): DnsAnswer {
+  #ofName(
+    response: DnsResponse,
+    query: Query,
+    labels: readonly string[],
+    asker: Asker,
+  ): DnsAnswer | Promise<DnsAnswer> {
     const [first = '', second] = labels;
     if (labels.length === 0 && query.type === recordTypes.soa) {
       response.addAuthority(this.#options.replica.state.position.revision, true);
@@ -92,24 +98,34 @@ export class DnsAnswerer {
   /** Whether a name only has others below it. A resolver that hears NXDOMAIN for it would not ask for these. */
   #leadsOn(labels: readonly string[]): boolean {
     const [first = '', second = ''] = labels;
-    if (labels.length === 0 || (labels.length === 1 && first === this.#options.clusterName)) return true;
+    if (labels.length === 0 || (labels.length === 1 && this.#isCluster(first))) return true;
     if (first.startsWith('_') && !second.startsWith('_')) return true;
     if (labels.length > 1 && serviceOfLabels(labels) !== undefined) return false;
     return markers.has(first) || markers.has(second);
   }
 
-  #ofService(response: DnsResponse, query: Query, named: NamedService, { address, isTcp }: Asker): DnsAnswer {
-    const { clusterName, given, random, view } = this.#options;
-    if (named.cluster !== '' && named.cluster !== clusterName) return this.#unknown(response);
-    const set = view.of({ ...queryOf(named), maybePortless: true }, { actor: 'dns', origin: address });
+  #ofService(response: DnsResponse, query: Query, named: NamedService, asker: Asker): DnsAnswer | Promise<DnsAnswer> {
+    const { given, random, view } = this.#options;
+    const { address, isTcp } = asker;
+    if (!this.#isCluster(named.cluster)) return this.#unknown(response);
+    const question = { ...queryOf(named), maybePortless: true };
+    const set = view.of(question, { actor: 'dns', origin: address });
+    // A remote may be removed meanwhile: the second answer then says so.
+    const again = (): DnsAnswer | Promise<DnsAnswer> => this.answer(query, asker);
+    if (view.isPending(question)) return view.known(question).then(again, again);
+    if (!view.isOwn(named.cluster)) assertKnown(view.elsewhere(named.cluster, named));
     const records = this.#records.get(set) ?? new ServiceRecords(set);
     this.#records.set(set, records);
     if (records.isEmpty) return this.#unknown(response);
-    given.note(named, set.revision);
+    if (view.isOwn(named.cluster)) given.note(named, set.revision);
     const isIncomplete = records.addTo(response, query, `${random.below('order-of-records', 2 ** 32)}`);
     // Without EDNS a subset is the answer: some forwarders pass on a cut answer without its records.
     const isCut = isIncomplete && !isTcp && (query.ednsBytes !== undefined || response.answers === 0);
     return isCut ? finished(response, 'NOERROR', true) : this.#found(response);
+  }
+
+  #isCluster(name: string): boolean {
+    return this.#options.view.isOwn(name) || this.#options.view.isRemote(name);
   }
 
   #found(response: DnsResponse): DnsAnswer {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Network } from '../health/targets.ts';
-import type { Asker, DnsAnswerer } from './answerer.ts';
+import type { Asker, DnsAnswer, DnsAnswerer } from './answerer.ts';
 import { NetworkBounds } from './network-bounds.ts';
 import { readQuery, type ResponseCode } from './query.ts';
 
@@ -72,8 +72,10 @@ export class DnsServer {
     const udp = (this.#udp = createSocket(family === 'IPv6' ? 'udp6' : 'udp4'));
     udp.on('message', (bytes, from) => {
       // Only a forged sender has no port.
-      const answer = from.port === 0 ? undefined : this.#answer(bytes, { address: from.address, isTcp: false });
-      if (answer !== undefined) udp.send(answer, from.port, from.address, ignore);
+      if (from.port === 0) return;
+      this.#answer(bytes, { address: from.address, isTcp: false }, (answer) => {
+        if (udp === this.#udp) udp.send(answer, from.port, from.address, ignore);
+      });
     });
     await once(udp.bind({ address, port }), 'listening');
     tcp.on('error', ignore);
@@ -93,15 +95,16 @@ export class DnsServer {
     const idle = (): Timer => clock.setTimer(dnsLimits.idleMsMax, () => socket.destroy(), { unref: true });
     let timer = idle();
     let unread: Buffer = Buffer.alloc(0);
+    const send = (answer: Buffer): void => {
+      socket.write(Buffer.concat([Buffer.of(answer.length >> 8, answer.length & 0xff), answer]));
+    };
     const answerAll = (): void => {
       while (unread.length >= 2 && !socket.writableNeedDrain) {
         const end = 2 + unread.readUInt16BE(0);
         if (end > dnsLimits.queryBytesMax) return void socket.destroy();
         if (unread.length < end) break;
-        const answer = this.#answer(unread.subarray(2, end), { address, isTcp: true });
-        if (answer === undefined) return void socket.destroy();
+        if (!this.#answer(unread.subarray(2, end), { address, isTcp: true }, send)) return void socket.destroy();
         unread = unread.subarray(end);
-        socket.write(Buffer.concat([Buffer.of(answer.length >> 8, answer.length & 0xff), answer]));
         timer.cancel();
         timer = idle();
       }
@@ -119,26 +122,29 @@ export class DnsServer {
     });
   }
 
-  /** Undefined: there is no answer. */
-  #answer(bytes: Buffer, asker: Asker): Buffer | undefined {
+  /** Returns false if the bytes are no query of a listed network. */
+  #answer(bytes: Buffer, asker: Asker, send: (answer: Buffer) => void): boolean {
     const { answerer, clock, onQuery } = this.#options;
     const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
-    if (allowance === undefined) {
-      onQuery('unlisted', asker.address);
-      return undefined;
-    }
-    const query = readQuery(bytes);
-    if (query === undefined) return undefined;
+    if (allowance === undefined) onQuery('unlisted', asker.address);
+    const query = allowance && readQuery(bytes);
+    if (allowance === undefined || query === undefined) return false;
     if (!allowance.isLeft) {
       onQuery('limited', asker.address);
       // Every second query over UDP is sent to TCP, by an answer that is no larger than itself.
-      return asker.isTcp || this.#limited++ % 2 === 0 ? answerer.refusal(query, !asker.isTcp).bytes : undefined;
+      if (asker.isTcp || this.#limited++ % 2 === 0) send(answerer.refusal(query, !asker.isTcp).bytes);
+      return true;
     }
+    const end = ({ bytes: answer, code }: DnsAnswer): void => {
+      onQuery(code, asker.address);
+      send(answer);
+    };
     const startMs = clock.monotonicMs();
     const answer = answerer.answer(query, asker);
     allowance.spend(clock.monotonicMs() - startMs);
-    onQuery(answer.code, asker.address);
-    return answer.bytes;
+    if (answer instanceof Promise) void answer.then(end);
+    else end(answer);
+    return true;
   }
 }
 

@@ -29,7 +29,7 @@ export class ServiceRecords {
   readonly #hosts: Readonly<Record<'a' | 'aaaa' | 'name', readonly Entry[]>>;
 
   constructor(set: ServiceSet) {
-    const called = callShares(distinctInstances(set), set.all, '').filter(({ rank }) => rank === 0);
+    const called = callShares(distinctInstances(set), set, '').filter(({ rank }) => rank === 0);
     const hosts = new Map<string, Entry>();
     const entries = called.map(({ instance: { address: host, id, port }, share }): Entry => {
       const address = addressBytes(host);

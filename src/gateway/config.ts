@@ -52,6 +52,7 @@ export const gatewaySchema = z.strictObject({
   trustedProxies: z.array(network(), 'write a list of addresses or networks, such as ["10.0.0.0/8"]').default([]),
   allowedOrigins: z.array(origin, 'write a list of origins, such as ["https://shop.example.com"]').default([]),
   callers: z.record(z.string(), z.strictObject({ tokenFile: file(), callsPerSecond: rate() })).default({}),
+  remotes: z.record(z.string(), z.strictObject({ tokenFile: file(), ca: file().default('') })).default({}),
   anonymous: flag().default(false),
   services: z.record(
     z.string(),
@@ -118,6 +119,10 @@ export function gatewayConfigOf(
     if (caller.tokenFile === '') refuse(['callers', name, 'tokenFile'], 'is empty; name the file with the token');
     return [name, { ...caller, tokenFile: absolute(caller.tokenFile) }] as const;
   });
+  const remotes = Object.entries(config.remotes).map(([name, remote]) => {
+    if (remote.tokenFile === '') refuse(['remotes', name, 'tokenFile'], 'is empty; name the file with the token');
+    return [name, { tokenFile: absolute(remote.tokenFile), ca: absolute(remote.ca) }] as const;
+  });
   const services = Object.entries(config.services).map(([name, service]) => {
     return [name, { ...service, protoFiles: service.protoFiles.map(absolute) }] as const;
   });
@@ -125,6 +130,7 @@ export function gatewayConfigOf(
     ...config,
     tls: { certificate: absolute(config.tls.certificate), key: absolute(config.tls.key) },
     callers: Object.fromEntries(callers),
+    remotes: Object.fromEntries(remotes),
     services: Object.fromEntries(services),
     registry: {
       servers: servers.map(formatHostPort),

@@ -14,7 +14,7 @@ import { ClientError } from '../client/client-error.ts';
 import type { Network } from '../health/targets.ts';
 import type { Caller, KnownCallers, RateLimit } from './known-callers.ts';
 import { admitPage } from './cors.ts';
-import { type Forwarded, isLoop, tokenHeader } from './headers.ts';
+import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from './headers.ts';
 import { type CalledService, type HttpCall, HttpForwarder } from './http-forwarder.ts';
 import { endConnectionAfter } from './last-answer.ts';
 import { headWithoutOffer, isMereOffer } from './offered-upgrade.ts';
@@ -144,7 +144,7 @@ export class GatewayServer {
     const { allowedOrigins, clock } = this.#options;
     try {
       if (admitPage(request, response, allowedOrigins)) return report.end(response.statusCode);
-      const target = targetOf(request.url ?? '');
+      const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.caller = this.callerOf(request).name;
       if ('route' in target) {
         await this.#answerPlain({ ...target, request, response }, report);
@@ -196,7 +196,7 @@ export class GatewayServer {
     const report = this.reporter(request);
     socket.on('error', () => socket.destroy());
     try {
-      const target = targetOf(request.url ?? '');
+      const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.caller = this.callerOf(request).name;
       if ('route' in target) throw new Problem(400, `/${target.route} takes no upgrade; ask for /SERVICE/path`);
       const service = this.serviceOf(target.service, report);

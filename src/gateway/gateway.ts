@@ -16,6 +16,7 @@ import { type CertificateFiles, openCertificate } from './certificate-files.ts';
 import type { GatewayConfig } from './config.ts';
 import { openDoor } from './door.ts';
 import { type CallReport, GatewayServer, type ServedService } from './gateway-server.ts';
+import { type FarLegOf, openFarGateways } from './far-gateways.ts';
 import { GatewayMetrics } from './gateway-metrics.ts';
 import { GrpcCalls } from './grpc-calls.ts';
 import type { GrpcJson } from './grpc-json.ts';
@@ -67,7 +68,9 @@ export class Gateway {
   /** Resolves with the ports. Rejects if a token cannot be read, or an address is not available. */
   async start(): Promise<GatewayPorts> {
     const { clock, config, onCall, onFault, onRefused, random } = this.#options;
-    const services = this.#services();
+    const far = await usable('remotes', openFarGateways(config, { clock, onRefused }));
+    this.#files.push(far.files);
+    const services = this.#services(far.legOf);
     const metrics = new GatewayMetrics(services);
     const resolvers = new Map([...services].map(([name, { resolver }]) => [name, resolver]));
     const types = await usable('services', typesOf(config));
@@ -161,17 +164,17 @@ export class Gateway {
     });
   }
 
-  #services(): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
+  #services(legOf: FarLegOf): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
     const { clock, config } = this.#options;
     return new Map(
       Object.entries(config.services).map(([name, settings]) => {
         const { callsPerSecond, host, timeoutMs } = settings;
-        const resolver = this.#client.resolver(name, resolverOptions(settings));
+        const resolver = this.#client.resolver(name, { ...resolverOptions(settings), viaGateways: true });
         const gate = new RateLimit(callsPerSecond || Infinity, clock);
-        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host };
+        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, legOf };
         // An instance may speak both, at two ports.
         const onChange = (): void => calls.update();
-        const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], onChange };
+        const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], viaGateways: true, onChange };
         const grpcResolver = this.#client.resolver(name, grpcOptions);
         const calls = new GrpcCalls({ ...service, resolver: grpcResolver }, clock);
         this.#grpc.set(name, calls);

@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 import type { Clock } from '../base/clock.ts';
 import { Attempts } from '../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../client/grpc-js/load-trailer.ts';
-import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
+import type { PickedEndpoint, PickOptions } from '../client/resolve/resolver-types.ts';
 import type { CalledService } from './http-forwarder.ts';
 import { type InstanceConnection, InstanceConnections } from './instance-connections.ts';
 import { Problem } from './problem.ts';
@@ -21,6 +21,8 @@ export interface GrpcCall {
   readonly body: Readable;
   /** Aborted: the caller has left. */
   readonly signal: AbortSignal;
+  /** Default: no gateway of another cluster gets it. */
+  readonly wish?: Pick<PickOptions, 'reach'>;
   /** Default: any instance of the service. */
   readonly resolver?: CalledService['resolver'];
 }
@@ -57,7 +59,7 @@ export class GrpcCalls {
     const { budget, name } = this.#service;
     const { resolver = this.#service.resolver } = call;
     const request = new Request(call.body);
-    const attempts = new Attempts(resolver, budget);
+    const attempts = new Attempts(resolver, budget, call.wish);
     for (;;) {
       const server = attempts.next();
       const outcome = await this.#attempt(server, call, request);
@@ -74,8 +76,8 @@ export class GrpcCalls {
 
   /** The registry says something new about the instances. */
   update(): void {
-    const { endpoints } = this.#service.resolver;
-    this.#connections.keep(endpoints);
+    const { endpoints, reachable = endpoints } = this.#service.resolver;
+    this.#connections.keep(reachable);
     const instances = endpoints
       .map(({ id }) => id)
       .sort()
@@ -89,9 +91,11 @@ export class GrpcCalls {
   }
 
   async #attempt(server: PickedEndpoint, call: GrpcCall, request: Request): Promise<GrpcAnswer | Failure> {
+    const { legOf, name } = this.#service;
+    const leg = legOf?.(server, name);
     let connection: InstanceConnection;
     try {
-      connection = await this.#connections.open(server);
+      connection = await this.#connections.open(server, leg);
     } catch (error) {
       server.done({ failed: true });
       return { error: error as Error, isUntouched: true };
@@ -100,7 +104,7 @@ export class GrpcCalls {
       server.done();
       return { error: new Error('the caller has left'), isUntouched: true };
     }
-    const stream = connection.call(call.headers);
+    const stream = connection.call(leg ? { ...call.headers, ...leg.headers } : call.headers);
     const left = (): void => stream.close(NGHTTP2_CANCEL);
     call.signal.addEventListener('abort', left);
     const answer = new GrpcAnswer(stream, connection);

@@ -4,7 +4,7 @@ import { httpStatuses } from '../base/http-statuses.ts';
 import type { GatewayServer, Reporter } from './gateway-server.ts';
 import { type GrpcAnswer, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
 import { statusIn, statusTrailers } from './grpc-status.ts';
-import { hopByHop, tokenHeader } from './headers.ts';
+import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from './headers.ts';
 import type { Problem } from './problem.ts';
 
 /** In which callers name the service; without it, the authority does. */
@@ -13,7 +13,7 @@ export const serviceKey = 'rollcall-service';
 const { NGHTTP2_INTERNAL_ERROR } = constants;
 
 /** Replaced, or for the gateway alone. */
-const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, serviceKey];
+const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, fromGatewayHeader, serviceKey];
 
 export interface GrpcProxyOptions {
   /** Knows callers and services. */
@@ -39,7 +39,12 @@ export class GrpcProxy {
     let answer: GrpcAnswer | undefined;
     try {
       const calls = this.#admit(headers, report);
-      const call = { headers: this.#headersFor(headers, raw, caller), body: caller, signal: left.signal };
+      const call = {
+        headers: this.#headersFor(headers, raw, caller),
+        body: caller,
+        signal: left.signal,
+        wish: reachOf(headers),
+      };
       answer = await calls.begin(call);
       passOn(answer, caller);
     } catch (error) {
@@ -54,7 +59,8 @@ export class GrpcProxy {
   #admit(headers: IncomingHttpHeaders, report: Reporter): GrpcCalls {
     const { calls, server } = this.#options;
     report.caller = server.callerOf({ headers }).name;
-    const { ':authority': authority = '', [serviceKey]: named } = headers;
+    const { ':authority': authority = '' } = headers;
+    const named = headers[fromGatewayHeader] ?? headers[serviceKey];
     // Some clients add a port to any authority.
     const name = typeof named === 'string' ? named : authority.replace(/:\d+$/, '');
     server.serviceOf(name, report);

@@ -10,6 +10,9 @@ export type Headers = Record<string, string | string[] | undefined>;
 /** In which callers send their token; never forwarded. */
 export const tokenHeader = 'rollcall-token';
 
+/** In which the gateway of another cluster names the service. Such a call goes to no further cluster. */
+export const fromGatewayHeader = 'rollcall-from-gateway';
+
 /** They concern one connection, not the call (RFC 9110, 7.6.1). */
 export const hopByHop: ReadonlySet<string> = new Set([
   'connection',
@@ -26,6 +29,7 @@ export const hopByHop: ReadonlySet<string> = new Set([
 const notForwarded: ReadonlySet<string> = new Set([
   ...hopByHop,
   tokenHeader,
+  fromGatewayHeader,
   'expect',
   'host',
   'via',
@@ -84,6 +88,11 @@ export function headersFor(
   headers['x-forwarded-prefix'] = outside.prefix + prefix;
   if (outside.host !== undefined) headers['x-forwarded-host'] = outside.host;
   return headers;
+}
+
+/** Which clusters a call may go to. */
+export function reachOf(headers: IncomingHttpHeaders): { readonly reach: 'own' | 'gateways' } {
+  return { reach: headers[fromGatewayHeader] === undefined ? 'gateways' : 'own' };
 }
 
 /** The call has come from this gateway before. */

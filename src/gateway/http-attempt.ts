@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from '
 import type { Dispatcher } from 'undici';
 import { isIdempotent, isUnavailable } from '../balance/retries.ts';
 import type { Clock, Timer } from '../base/clock.ts';
+import { gatewayProtocol } from '../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { endToEnd, type Headers } from './headers.ts';
 import type { HttpCall } from './http-forwarder.ts';
@@ -43,6 +44,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#options = options;
     this.awaitInstance();
     options.call.response.on('close', this.#closed);
+    options.server.cut?.addEventListener('abort', this.#cut);
   }
 
   /** The instance has its whole time from now on, unless it has begun its answer. */
@@ -79,7 +81,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { call, clock, mayRetry, resolve } = this.#options;
     const { request, response } = call;
     const failed = isUnavailable(status);
-    if (failed && isRepeatable(request) && mayRetry()) {
+    if (failed && this.#mayRepeat() && mayRetry()) {
       this.#end(true);
       resolve('again');
       return;
@@ -93,6 +95,12 @@ export class Attempt implements Dispatcher.DispatchHandler {
     setImmediate(() => {
       if (!this.#hasBody && !response.writableEnded) response.flushHeaders();
     });
+  }
+
+  /** The gateway of another cluster has repeated it already: otherwise three attempts would become nine. */
+  #mayRepeat(): boolean {
+    const { call, server } = this.#options;
+    return server.protocol !== gatewayProtocol && isRepeatable(call.request);
   }
 
   #answerHeaders(given: IncomingHttpHeaders): Headers {
@@ -136,7 +144,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#end(!hasLeft && !isStale);
     if (hasLeft) resolve('answered');
     else if (isStale) resolve('stale');
-    else if ((this.#upstream === undefined || isRepeatable(request)) && mayRetry()) resolve('again');
+    else if ((this.#upstream === undefined || this.#mayRepeat()) && mayRetry()) resolve('again');
     else {
       const { address, id, port } = server;
       const what = `instance ${id} of ${service.name} at ${address}:${port}: ${error.message}`;
@@ -151,6 +159,11 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#options.resolve('answered');
   };
 
+  readonly #cut = (): void => {
+    this.#isLate = true;
+    if (this.#failed === undefined) this.#abort(this.#options.server.cut?.reason as Error);
+  };
+
   #abort(error: Error): void {
     if (this.#upstream === undefined) this.onResponseError(undefined, error);
     else this.#upstream.abort(error);
@@ -160,6 +173,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#isOver = true;
     this.#late?.cancel();
     this.#options.call.response.off('close', this.#closed);
+    this.#options.server.cut?.removeEventListener('abort', this.#cut);
     this.#options.server.done({ failed });
   }
 }

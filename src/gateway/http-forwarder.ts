@@ -3,18 +3,21 @@ import type { Readable } from 'node:stream';
 import { Agent, buildConnector } from 'undici';
 import type { RetryBudget } from '../balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
-import { Attempts } from '../client/resolve/attempts.ts';
+import { Attempts, type Picking } from '../client/resolve/attempts.ts';
 import { forgivingAgent } from '../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { formatHostPort } from '../server/config-fields.ts';
-import { type Forwarded, headersFor } from './headers.ts';
+import type { FarLegOf } from './far-gateways.ts';
+import { type Forwarded, headersFor, reachOf } from './headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
 
 /** A service that the gateway calls. */
 export interface CalledService {
   readonly name: string;
-  readonly resolver: Pick<ServiceResolver, 'ageMs' | 'avoided' | 'endpoints' | 'pick'>;
+  readonly resolver: Pick<ServiceResolver, 'ageMs' | 'avoided'> & Picking;
+  /** Default: there is no gateway of another cluster. */
+  readonly legOf?: FarLegOf;
   readonly budget: RetryBudget;
   /** How long an instance may take to begin its answer, ms. */
   readonly timeoutMs: number;
@@ -34,21 +37,19 @@ export interface HttpCall extends Forwarded {
 /** Sends HTTP calls to instances, and answers back. Bodies are passed on as they come, in both directions. */
 export class HttpForwarder {
   readonly #clock: Clock;
-  readonly #agent: Agent;
+  /** By the authority that they trust; '': those of Node. */
+  readonly #agents = new Map<string, Agent>();
   /** The call that begins next has a new connection. */
   #isNew = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    // A call of `node:http` would take far more processor time. Attempts have a timer of their own, and bodies none.
-    this.#agent = forgivingAgent({ Agent, buildConnector }, clock, { headersTimeout: 0, bodyTimeout: 0 });
-    this.#agent.on('connect', () => (this.#isNew = true));
   }
 
   /** Resolves when the call has ended. Rejects with Problem as long as nothing was answered. */
   async forward(call: HttpCall): Promise<void> {
     const { budget, resolver } = call.service;
-    const attempts = new Attempts(resolver, budget);
+    const attempts = new Attempts(resolver, budget, reachOf(call.request.headers));
     const mayRetry = (): boolean => attempts.takeRetry();
     for (;;) {
       const server = attempts.next();
@@ -59,15 +60,34 @@ export class HttpForwarder {
   }
 
   close(): void {
-    void this.#agent.destroy();
+    for (const agent of this.#agents.values()) void agent.destroy();
+  }
+
+  #agentFor(ca = ''): Agent {
+    const known = this.#agents.get(ca);
+    if (known !== undefined) return known;
+    const connector: typeof buildConnector = (options) => buildConnector(ca === '' ? options : { ...options, ca });
+    // A call of `node:http` would take far more processor time. Attempts have a timer of their own, and bodies none.
+    const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, {
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    });
+    this.#agents.set(
+      ca,
+      agent.on('connect', () => (this.#isNew = true)),
+    );
+    return agent;
   }
 
   #attempt(call: HttpCall, server: PickedEndpoint, mayRetry: () => boolean): Promise<Outcome> {
     const { path, request } = call;
     const { method = 'GET' } = request;
     const { address: host, port, protocol } = server;
-    const headers = headersFor(request, server, call);
-    const origin = `${protocol === 'https' ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
+    const leg = call.service.legOf?.(server, call.service.name);
+    const headers = leg
+      ? { ...headersFor(request, server, { ...call, host: '' }), ...leg.headers }
+      : headersFor(request, server, call);
+    const origin = `${protocol === 'https' || leg ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
     return new Promise((resolve, reject) => {
       const attempt = new Attempt({
         call,
@@ -81,7 +101,7 @@ export class HttpForwarder {
       });
       const body = hasBody(request) ? bodyOf(request, attempt) : null;
       // Undici takes iterables as well, which its types leave out.
-      this.#agent.dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
+      this.#agentFor(leg?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
     });
   }
 

@@ -1,10 +1,12 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as speakHttp2 } from 'node:http2';
 import type { OutgoingHttpHeaders } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectSecurely } from 'node:tls';
 import { retryBounds } from '../balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { formatHostPort } from '../server/config-fields.ts';
 import { http2Bounds } from './http2-server.ts';
+import type { FarLeg } from './far-gateways.ts';
 
 interface Address {
   readonly address: string;
@@ -21,12 +23,12 @@ export class InstanceConnections {
   }
 
   /** Rejects if the instance cannot be reached: nothing was sent then. */
-  async open(instance: Address): Promise<InstanceConnection> {
+  async open(instance: Address, tls?: Pick<FarLeg, 'ca'>): Promise<InstanceConnection> {
     const address = addressOf(instance);
     const known = this.#byAddress.get(address);
     if (known?.takesCalls === true) return known.ready;
     known?.leave();
-    const made = new InstanceConnection(instance, this.#clock);
+    const made = new InstanceConnection(instance, this.#clock, tls);
     this.#byAddress.set(address, made);
     return made.ready;
   }
@@ -55,13 +57,16 @@ export class InstanceConnection {
   readonly #session: ClientHttp2Session;
   #calls = 0;
 
-  constructor(instance: Address, clock: Clock) {
+  /** @param tls Undefined: it is plaintext. */
+  constructor(instance: Address, clock: Clock, tls?: Pick<FarLeg, 'ca'>) {
     this.#address = addressOf(instance);
     const { address: host, port } = instance;
     // An instance that is gone does not close its connection.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: http2Bounds.pingEveryMs };
-    this.#socket = connect({ host, port, noDelay: true, ...keepAlive });
-    const session = (this.#session = speakHttp2(`http://${this.#address}`, {
+    const socket = connect({ host, port, noDelay: true, ...keepAlive });
+    const name = isIP(host) === 0 ? { servername: host } : {};
+    this.#socket = tls ? connectSecurely({ socket, host, ...name, ca: tls.ca, ALPNProtocols: ['h2'] }) : socket;
+    const session = (this.#session = speakHttp2(`${tls ? 'https' : 'http'}://${this.#address}`, {
       createConnection: () => this.#socket,
       settings: { enablePush: false, initialWindowSize: http2Bounds.streamWindowBytes },
     }));

@@ -108,7 +108,8 @@ export class PlainRoutes {
     const prepare = speaksGrpcAlone(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
       : overHttp(shared, clock);
-    const endpoints = resolver.endpoints.toSorted(byId);
+    // A fallback replaces instances for single calls. A call to all of them stays here.
+    const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
     return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs });
   }
 

@@ -21,9 +21,11 @@ export interface ServiceTarget {
 /**
  * Finds out what a request line asks for: `/SERVICE/path`, `/service/SERVICE/path` or a plain route.
  *
+ * @param named The service, if the gateway of another cluster has named it: the path is then that for the instance.
  * @throws Problem 400 or 404
  */
-export function targetOf(url: string): PlainTarget | ServiceTarget {
+export function targetOf(url: string, named?: string | readonly string[]): PlainTarget | ServiceTarget {
+  if (typeof named === 'string') return serviceAt(named, url, '');
   // Callers that take the gateway for their proxy send the whole address.
   const path = url.replace(/^https?:\/\/[^/?]*/i, '');
   const [, first = '', rest = ''] = /^\/([^/?]*)(.*)$/.exec(path) ?? [];

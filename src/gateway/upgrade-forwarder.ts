@@ -5,9 +5,10 @@ import { isIdempotent } from '../balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { Attempts } from '../client/resolve/attempts.ts';
 import { answerHeadBytesMax } from '../client/resolve/forgiving-socket.ts';
+import { gatewayProtocol } from '../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { whenConnected } from './connected.ts';
-import { endToEnd, type Forwarded, headersFor } from './headers.ts';
+import { endToEnd, type Forwarded, headersFor, reachOf } from './headers.ts';
 import type { CalledService } from './http-forwarder.ts';
 import { Problem } from './problem.ts';
 import { bodyBounds } from './request-body.ts';
@@ -38,14 +39,15 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
   const { budget, name, resolver } = call.service;
   const { method = 'GET' } = call.request;
   const body = await bodyOf(call);
-  const attempts = new Attempts(resolver, budget);
+  const attempts = new Attempts(resolver, budget, reachOf(call.request.headers));
   for (;;) {
     const server = attempts.next();
     const result = await attempt(call, server, body);
     server.done({ failed: typeof result !== 'number' });
     if (typeof result === 'number') return result;
     const { error, isLate, wasSent } = result;
-    const isRepeatable = !wasSent || (body.length === 0 && isIdempotent(method, false));
+    const isRepeatable =
+      !wasSent || (server.protocol !== gatewayProtocol && body.length === 0 && isIdempotent(method, false));
     if (isRepeatable && attempts.takeRetry()) continue;
     throw new Problem(isLate ? 504 : 502, `instance ${server.id} of ${name} cannot be reached: ${error.message}`);
   }
@@ -77,12 +79,14 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
 function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
   const { clock, path, request, service, socket } = call;
   const { method, headers: asked } = request;
-  const headers = { ...headersFor(request, server, call), connection: 'Upgrade', upgrade: asked.upgrade ?? '' };
+  const leg = service.legOf?.(server, service.name);
+  const own = { ...headersFor(request, server, leg ? { ...call, host: '' } : call), ...leg?.headers };
+  const headers = { ...own, connection: 'Upgrade', upgrade: asked.upgrade ?? '' };
   const { address: host, port, protocol } = server;
-  const send = protocol === 'https' ? sendSecurely : sendPlainly;
+  const send = protocol === 'https' || leg ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {
     const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
-    const upstream = send({ ...options, maxHeaderSize: answerHeadBytesMax });
+    const upstream = send({ ...options, ...(leg?.ca && { ca: leg.ca }), maxHeaderSize: answerHeadBytesMax });
     let [wasSent, isLate] = [false, false];
     whenConnected(upstream, clock, () => {
       wasSent = true;

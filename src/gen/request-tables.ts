@@ -19,6 +19,8 @@ export interface CountsMax {
   readonly InstanceFilter: { readonly tags: number; readonly metadata: number; readonly zones: number; readonly regions: number; readonly statuses: number; readonly ids: number; readonly addresses: number; readonly ports: number; readonly protocols: number; readonly except: number };
   readonly Route: { readonly shares: number };
   readonly ServiceTls: { readonly names: number };
+  readonly Fallback: { readonly clusters: number };
+  readonly SetRemoteRequest: { readonly servers: number };
   readonly TxnConfigRequest: { readonly compare: number; readonly then: number; readonly otherwise: number };
   readonly Rule: { readonly verbs: number };
   readonly Role: { readonly rules: number; readonly identities: number };
@@ -360,6 +362,8 @@ export function requestTables(max: CountsMax) {
       filter: { number: 9, type: 'message', table: InstanceFilter },
       cluster_id: { number: 10, type: 'string' },
       obeys_routes: { number: 11, type: 'bool' },
+      cluster: { number: 12, type: 'string' },
+      fallback: { number: 13, type: 'bool' },
     },
   } as const;
   const WatchCancel = {
@@ -396,6 +400,7 @@ export function requestTables(max: CountsMax) {
       consistency: { number: 8, type: 'enum', names: Consistency },
       min_revision: { number: 9, type: 'uint64' },
       filter: { number: 10, type: 'message', table: InstanceFilter },
+      cluster: { number: 11, type: 'string' },
     },
   } as const;
   const ExplainRequest = {
@@ -460,6 +465,13 @@ export function requestTables(max: CountsMax) {
       names: { number: 3, type: 'strings', countMax: max.ServiceTls.names },
     },
   } as const;
+  const Fallback = {
+    name: 'Fallback',
+    fields: {
+      clusters: { number: 1, type: 'strings', countMax: max.Fallback.clusters },
+      at_least: { number: 2, type: 'uint32' },
+    },
+  } as const;
   const SetPolicyRequest = {
     name: 'SetPolicyRequest',
     fields: {
@@ -468,6 +480,7 @@ export function requestTables(max: CountsMax) {
       reason: { number: 3, type: 'string' },
       route: { number: 4, type: 'message', table: Route },
       tls: { number: 5, type: 'message', table: ServiceTls },
+      fallback: { number: 6, type: 'message', table: Fallback },
     },
   } as const;
   const ListPoliciesRequest = {
@@ -478,6 +491,21 @@ export function requestTables(max: CountsMax) {
       history: { number: 3, type: 'bool' },
       consistency: { number: 4, type: 'enum', names: Consistency },
       min_revision: { number: 5, type: 'uint64' },
+    },
+  } as const;
+  const SetRemoteRequest = {
+    name: 'SetRemoteRequest',
+    fields: {
+      name: { number: 1, type: 'string' },
+      servers: { number: 2, type: 'strings', countMax: max.SetRemoteRequest.servers },
+      ca: { number: 3, type: 'string' },
+      gateway: { number: 4, type: 'string' },
+      reason: { number: 5, type: 'string' },
+    },
+  } as const;
+  const ListRemotesRequest = {
+    name: 'ListRemotesRequest',
+    fields: {
     },
   } as const;
   const ListWatchersRequest = {
@@ -798,8 +826,11 @@ export function requestTables(max: CountsMax) {
     VersionShare,
     Route,
     ServiceTls,
+    Fallback,
     SetPolicyRequest,
     ListPoliciesRequest,
+    SetRemoteRequest,
+    ListRemotesRequest,
     ListWatchersRequest,
     ReportHealthRequest,
     GetConfigRequest,

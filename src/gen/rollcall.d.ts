@@ -12524,6 +12524,12 @@ export namespace rollcall {
             /** WatchCreate obeysRoutes. */
             obeysRoutes: boolean;
 
+            /** WatchCreate cluster. */
+            cluster: string;
+
+            /** WatchCreate fallback. */
+            fallback: boolean;
+
             /**
              * Creates a new WatchCreate instance using the specified properties.
              * @param [properties] Properties to set
@@ -12588,6 +12594,12 @@ export namespace rollcall {
 
                 /** WatchCreate obeysRoutes */
                 obeysRoutes?: (boolean|null);
+
+                /** WatchCreate cluster */
+                cluster?: (string|null);
+
+                /** WatchCreate fallback */
+                fallback?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -12940,6 +12952,9 @@ export namespace rollcall {
             /** WatchResponse coalesced. */
             coalesced: boolean;
 
+            /** WatchResponse hasFallbacks. */
+            hasFallbacks: boolean;
+
             /**
              * Creates a new WatchResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -13004,6 +13019,9 @@ export namespace rollcall {
 
                 /** WatchResponse coalesced */
                 coalesced?: (boolean|null);
+
+                /** WatchResponse hasFallbacks */
+                hasFallbacks?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -13709,6 +13727,9 @@ export namespace rollcall {
             /** InstanceView route. */
             route?: (rollcall.v1.RouteMark.$Properties|null);
 
+            /** InstanceView elsewhere. */
+            elsewhere?: (rollcall.v1.Elsewhere.$Properties|null);
+
             /**
              * Creates a new InstanceView instance using the specified properties.
              * @param [properties] Properties to set
@@ -13753,12 +13774,104 @@ export namespace rollcall {
                 /** InstanceView route */
                 route?: (rollcall.v1.RouteMark.$Properties|null);
 
+                /** InstanceView elsewhere */
+                elsewhere?: (rollcall.v1.Elsewhere.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of an InstanceView. */
             type $Shape = rollcall.v1.InstanceView.$Properties;
+        }
+
+        /**
+         * Properties of an Elsewhere.
+         * @deprecated Use rollcall.v1.Elsewhere.$Properties instead.
+         */
+        interface IElsewhere extends rollcall.v1.Elsewhere.$Properties {
+        }
+
+        /** Represents an Elsewhere. */
+        class Elsewhere {
+
+            /**
+             * Constructs a new Elsewhere.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Elsewhere.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Elsewhere cluster. */
+            cluster: string;
+
+            /** Elsewhere stale. */
+            stale: boolean;
+
+            /** Elsewhere gateway. */
+            gateway: string;
+
+            /** Elsewhere atLeast. */
+            atLeast: number;
+
+            /** Elsewhere rank. */
+            rank: number;
+
+            /**
+             * Creates a new Elsewhere instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Elsewhere instance
+             */
+            static create(properties: rollcall.v1.Elsewhere.$Shape): rollcall.v1.Elsewhere & rollcall.v1.Elsewhere.$Shape;
+            static create(properties?: rollcall.v1.Elsewhere.$Properties): rollcall.v1.Elsewhere;
+
+            /**
+             * Encodes the specified Elsewhere message. Does not implicitly {@link rollcall.v1.Elsewhere.verify|verify} messages.
+             * @param message Elsewhere message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Elsewhere.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an Elsewhere message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Elsewhere & rollcall.v1.Elsewhere.$Shape} Elsewhere
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Elsewhere & rollcall.v1.Elsewhere.$Shape;
+        }
+
+        namespace Elsewhere {
+
+            /** Properties of an Elsewhere. */
+            interface $Properties {
+
+                /** Elsewhere cluster */
+                cluster?: (string|null);
+
+                /** Elsewhere stale */
+                stale?: (boolean|null);
+
+                /** Elsewhere gateway */
+                gateway?: (string|null);
+
+                /** Elsewhere atLeast */
+                atLeast?: (number|null);
+
+                /** Elsewhere rank */
+                rank?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an Elsewhere. */
+            type $Shape = rollcall.v1.Elsewhere.$Properties;
         }
 
         /**
@@ -14899,6 +15012,9 @@ export namespace rollcall {
             /** ResolveRequest filter. */
             filter?: (rollcall.v1.InstanceFilter.$Properties|null);
 
+            /** ResolveRequest cluster. */
+            cluster: string;
+
             /**
              * Creates a new ResolveRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -14961,6 +15077,9 @@ export namespace rollcall {
                 /** ResolveRequest filter */
                 filter?: (rollcall.v1.InstanceFilter.$Properties|null);
 
+                /** ResolveRequest cluster */
+                cluster?: (string|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
@@ -15011,6 +15130,9 @@ export namespace rollcall {
 
             /** ResolvedEndpoint version. */
             version: string;
+
+            /** ResolvedEndpoint cluster. */
+            cluster: string;
 
             /**
              * Creates a new ResolvedEndpoint instance using the specified properties.
@@ -15068,6 +15190,9 @@ export namespace rollcall {
                 /** ResolvedEndpoint version */
                 version?: (string|null);
 
+                /** ResolvedEndpoint cluster */
+                cluster?: (string|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
@@ -15112,6 +15237,15 @@ export namespace rollcall {
 
             /** ResolveResponse callable. */
             callable: number;
+
+            /** ResolveResponse cluster. */
+            cluster: string;
+
+            /** ResolveResponse gateway. */
+            gateway: string;
+
+            /** ResolveResponse stale. */
+            stale: boolean;
 
             /**
              * Creates a new ResolveResponse instance using the specified properties.
@@ -15162,6 +15296,15 @@ export namespace rollcall {
 
                 /** ResolveResponse callable */
                 callable?: (number|null);
+
+                /** ResolveResponse cluster */
+                cluster?: (string|null);
+
+                /** ResolveResponse gateway */
+                gateway?: (string|null);
+
+                /** ResolveResponse stale */
+                stale?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -15546,6 +15689,9 @@ export namespace rollcall {
             /** ExplainResponse drains. */
             drains: rollcall.v1.Drain.$Properties[];
 
+            /** ExplainResponse fallback. */
+            fallback?: (rollcall.v1.FallbackReport.$Properties|null);
+
             /**
              * Creates a new ExplainResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -15596,12 +15742,193 @@ export namespace rollcall {
                 /** ExplainResponse drains */
                 drains?: (rollcall.v1.Drain.$Properties[]|null);
 
+                /** ExplainResponse fallback */
+                fallback?: (rollcall.v1.FallbackReport.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of an ExplainResponse. */
             type $Shape = rollcall.v1.ExplainResponse.$Properties;
+        }
+
+        /**
+         * Properties of a FallbackReport.
+         * @deprecated Use rollcall.v1.FallbackReport.$Properties instead.
+         */
+        interface IFallbackReport extends rollcall.v1.FallbackReport.$Properties {
+        }
+
+        /** Represents a FallbackReport. */
+        class FallbackReport {
+
+            /**
+             * Constructs a new FallbackReport.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FallbackReport.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FallbackReport namespace. */
+            namespace: string;
+
+            /** FallbackReport service. */
+            service: string;
+
+            /** FallbackReport atLeast. */
+            atLeast: number;
+
+            /** FallbackReport callable. */
+            callable: number;
+
+            /** FallbackReport places. */
+            places: rollcall.v1.FallbackPlace.$Properties[];
+
+            /**
+             * Creates a new FallbackReport instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FallbackReport instance
+             */
+            static create(properties: rollcall.v1.FallbackReport.$Shape): rollcall.v1.FallbackReport & rollcall.v1.FallbackReport.$Shape;
+            static create(properties?: rollcall.v1.FallbackReport.$Properties): rollcall.v1.FallbackReport;
+
+            /**
+             * Encodes the specified FallbackReport message. Does not implicitly {@link rollcall.v1.FallbackReport.verify|verify} messages.
+             * @param message FallbackReport message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FallbackReport.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FallbackReport message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FallbackReport & rollcall.v1.FallbackReport.$Shape} FallbackReport
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FallbackReport & rollcall.v1.FallbackReport.$Shape;
+        }
+
+        namespace FallbackReport {
+
+            /** Properties of a FallbackReport. */
+            interface $Properties {
+
+                /** FallbackReport namespace */
+                namespace?: (string|null);
+
+                /** FallbackReport service */
+                service?: (string|null);
+
+                /** FallbackReport atLeast */
+                atLeast?: (number|null);
+
+                /** FallbackReport callable */
+                callable?: (number|null);
+
+                /** FallbackReport places */
+                places?: (rollcall.v1.FallbackPlace.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FallbackReport. */
+            type $Shape = rollcall.v1.FallbackReport.$Properties;
+        }
+
+        /**
+         * Properties of a FallbackPlace.
+         * @deprecated Use rollcall.v1.FallbackPlace.$Properties instead.
+         */
+        interface IFallbackPlace extends rollcall.v1.FallbackPlace.$Properties {
+        }
+
+        /** Represents a FallbackPlace. */
+        class FallbackPlace {
+
+            /**
+             * Constructs a new FallbackPlace.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FallbackPlace.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FallbackPlace cluster. */
+            cluster: string;
+
+            /** FallbackPlace percent. */
+            percent: number;
+
+            /** FallbackPlace callable. */
+            callable: number;
+
+            /** FallbackPlace problem. */
+            problem: string;
+
+            /** FallbackPlace hasGateway. */
+            hasGateway: boolean;
+
+            /**
+             * Creates a new FallbackPlace instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FallbackPlace instance
+             */
+            static create(properties: rollcall.v1.FallbackPlace.$Shape): rollcall.v1.FallbackPlace & rollcall.v1.FallbackPlace.$Shape;
+            static create(properties?: rollcall.v1.FallbackPlace.$Properties): rollcall.v1.FallbackPlace;
+
+            /**
+             * Encodes the specified FallbackPlace message. Does not implicitly {@link rollcall.v1.FallbackPlace.verify|verify} messages.
+             * @param message FallbackPlace message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FallbackPlace.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FallbackPlace message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FallbackPlace & rollcall.v1.FallbackPlace.$Shape} FallbackPlace
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FallbackPlace & rollcall.v1.FallbackPlace.$Shape;
+        }
+
+        namespace FallbackPlace {
+
+            /** Properties of a FallbackPlace. */
+            interface $Properties {
+
+                /** FallbackPlace cluster */
+                cluster?: (string|null);
+
+                /** FallbackPlace percent */
+                percent?: (number|null);
+
+                /** FallbackPlace callable */
+                callable?: (number|null);
+
+                /** FallbackPlace problem */
+                problem?: (string|null);
+
+                /** FallbackPlace hasGateway */
+                hasGateway?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FallbackPlace. */
+            type $Shape = rollcall.v1.FallbackPlace.$Properties;
         }
 
         /**
@@ -16138,6 +16465,77 @@ export namespace rollcall {
         }
 
         /**
+         * Properties of a Fallback.
+         * @deprecated Use rollcall.v1.Fallback.$Properties instead.
+         */
+        interface IFallback extends rollcall.v1.Fallback.$Properties {
+        }
+
+        /** Represents a Fallback. */
+        class Fallback {
+
+            /**
+             * Constructs a new Fallback.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Fallback.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Fallback clusters. */
+            clusters: string[];
+
+            /** Fallback atLeast. */
+            atLeast: number;
+
+            /**
+             * Creates a new Fallback instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Fallback instance
+             */
+            static create(properties: rollcall.v1.Fallback.$Shape): rollcall.v1.Fallback & rollcall.v1.Fallback.$Shape;
+            static create(properties?: rollcall.v1.Fallback.$Properties): rollcall.v1.Fallback;
+
+            /**
+             * Encodes the specified Fallback message. Does not implicitly {@link rollcall.v1.Fallback.verify|verify} messages.
+             * @param message Fallback message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Fallback.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Fallback message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Fallback & rollcall.v1.Fallback.$Shape} Fallback
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Fallback & rollcall.v1.Fallback.$Shape;
+        }
+
+        namespace Fallback {
+
+            /** Properties of a Fallback. */
+            interface $Properties {
+
+                /** Fallback clusters */
+                clusters?: (string[]|null);
+
+                /** Fallback atLeast */
+                atLeast?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Fallback. */
+            type $Shape = rollcall.v1.Fallback.$Properties;
+        }
+
+        /**
          * Properties of a SetPolicyRequest.
          * @deprecated Use rollcall.v1.SetPolicyRequest.$Properties instead.
          */
@@ -16171,8 +16569,11 @@ export namespace rollcall {
             /** SetPolicyRequest tls. */
             tls?: (rollcall.v1.ServiceTls.$Properties|null);
 
+            /** SetPolicyRequest fallback. */
+            fallback?: (rollcall.v1.Fallback.$Properties|null);
+
             /** SetPolicyRequest policy. */
-            policy?: ("route"|"tls");
+            policy?: ("route"|"tls"|"fallback");
 
             /**
              * Creates a new SetPolicyRequest instance using the specified properties.
@@ -16221,8 +16622,11 @@ export namespace rollcall {
                 /** SetPolicyRequest tls */
                 tls?: (rollcall.v1.ServiceTls.$Properties|null);
 
+                /** SetPolicyRequest fallback */
+                fallback?: (rollcall.v1.Fallback.$Properties|null);
+
                 /** SetPolicyRequest policy */
-                policy?: ("route"|"tls");
+                policy?: ("route"|"tls"|"fallback");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -16235,9 +16639,10 @@ export namespace rollcall {
               reason?: string|null;
               route?: rollcall.v1.Route.$Shape|null;
               tls?: rollcall.v1.ServiceTls.$Shape|null;
+              fallback?: rollcall.v1.Fallback.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ policy?: undefined; route?: null; tls?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape })
+              ({ policy?: undefined; route?: null; tls?: null; fallback?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null; fallback?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape; fallback?: null }|{ policy?: "fallback"; route?: null; tls?: null; fallback: rollcall.v1.Fallback.$Shape })
             );
         }
 
@@ -16435,6 +16840,9 @@ export namespace rollcall {
             /** TrafficPolicy tls. */
             tls?: (rollcall.v1.ServiceTls.$Properties|null);
 
+            /** TrafficPolicy fallback. */
+            fallback?: (rollcall.v1.Fallback.$Properties|null);
+
             /** TrafficPolicy identity. */
             identity: string;
 
@@ -16490,6 +16898,9 @@ export namespace rollcall {
 
                 /** TrafficPolicy tls */
                 tls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+                /** TrafficPolicy fallback */
+                fallback?: (rollcall.v1.Fallback.$Properties|null);
 
                 /** TrafficPolicy identity */
                 identity?: (string|null);
@@ -16577,6 +16988,421 @@ export namespace rollcall {
 
             /** Shape of a ListPoliciesResponse. */
             type $Shape = rollcall.v1.ListPoliciesResponse.$Properties;
+        }
+
+        /**
+         * Properties of a SetRemoteRequest.
+         * @deprecated Use rollcall.v1.SetRemoteRequest.$Properties instead.
+         */
+        interface ISetRemoteRequest extends rollcall.v1.SetRemoteRequest.$Properties {
+        }
+
+        /** Represents a SetRemoteRequest. */
+        class SetRemoteRequest {
+
+            /**
+             * Constructs a new SetRemoteRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SetRemoteRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SetRemoteRequest name. */
+            name: string;
+
+            /** SetRemoteRequest servers. */
+            servers: string[];
+
+            /** SetRemoteRequest ca. */
+            ca: string;
+
+            /** SetRemoteRequest gateway. */
+            gateway: string;
+
+            /** SetRemoteRequest reason. */
+            reason: string;
+
+            /**
+             * Creates a new SetRemoteRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SetRemoteRequest instance
+             */
+            static create(properties: rollcall.v1.SetRemoteRequest.$Shape): rollcall.v1.SetRemoteRequest & rollcall.v1.SetRemoteRequest.$Shape;
+            static create(properties?: rollcall.v1.SetRemoteRequest.$Properties): rollcall.v1.SetRemoteRequest;
+
+            /**
+             * Encodes the specified SetRemoteRequest message. Does not implicitly {@link rollcall.v1.SetRemoteRequest.verify|verify} messages.
+             * @param message SetRemoteRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SetRemoteRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SetRemoteRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SetRemoteRequest & rollcall.v1.SetRemoteRequest.$Shape} SetRemoteRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SetRemoteRequest & rollcall.v1.SetRemoteRequest.$Shape;
+        }
+
+        namespace SetRemoteRequest {
+
+            /** Properties of a SetRemoteRequest. */
+            interface $Properties {
+
+                /** SetRemoteRequest name */
+                name?: (string|null);
+
+                /** SetRemoteRequest servers */
+                servers?: (string[]|null);
+
+                /** SetRemoteRequest ca */
+                ca?: (string|null);
+
+                /** SetRemoteRequest gateway */
+                gateway?: (string|null);
+
+                /** SetRemoteRequest reason */
+                reason?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SetRemoteRequest. */
+            type $Shape = rollcall.v1.SetRemoteRequest.$Properties;
+        }
+
+        /**
+         * Properties of a SetRemoteResponse.
+         * @deprecated Use rollcall.v1.SetRemoteResponse.$Properties instead.
+         */
+        interface ISetRemoteResponse extends rollcall.v1.SetRemoteResponse.$Properties {
+        }
+
+        /** Represents a SetRemoteResponse. */
+        class SetRemoteResponse {
+
+            /**
+             * Constructs a new SetRemoteResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SetRemoteResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SetRemoteResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** SetRemoteResponse existed. */
+            existed: boolean;
+
+            /**
+             * Creates a new SetRemoteResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SetRemoteResponse instance
+             */
+            static create(properties: rollcall.v1.SetRemoteResponse.$Shape): rollcall.v1.SetRemoteResponse & rollcall.v1.SetRemoteResponse.$Shape;
+            static create(properties?: rollcall.v1.SetRemoteResponse.$Properties): rollcall.v1.SetRemoteResponse;
+
+            /**
+             * Encodes the specified SetRemoteResponse message. Does not implicitly {@link rollcall.v1.SetRemoteResponse.verify|verify} messages.
+             * @param message SetRemoteResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SetRemoteResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SetRemoteResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SetRemoteResponse & rollcall.v1.SetRemoteResponse.$Shape} SetRemoteResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SetRemoteResponse & rollcall.v1.SetRemoteResponse.$Shape;
+        }
+
+        namespace SetRemoteResponse {
+
+            /** Properties of a SetRemoteResponse. */
+            interface $Properties {
+
+                /** SetRemoteResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** SetRemoteResponse existed */
+                existed?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SetRemoteResponse. */
+            type $Shape = rollcall.v1.SetRemoteResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ListRemotesRequest.
+         * @deprecated Use rollcall.v1.ListRemotesRequest.$Properties instead.
+         */
+        interface IListRemotesRequest extends rollcall.v1.ListRemotesRequest.$Properties {
+        }
+
+        /** Represents a ListRemotesRequest. */
+        class ListRemotesRequest {
+
+            /**
+             * Constructs a new ListRemotesRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListRemotesRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new ListRemotesRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListRemotesRequest instance
+             */
+            static create(properties: rollcall.v1.ListRemotesRequest.$Shape): rollcall.v1.ListRemotesRequest & rollcall.v1.ListRemotesRequest.$Shape;
+            static create(properties?: rollcall.v1.ListRemotesRequest.$Properties): rollcall.v1.ListRemotesRequest;
+
+            /**
+             * Encodes the specified ListRemotesRequest message. Does not implicitly {@link rollcall.v1.ListRemotesRequest.verify|verify} messages.
+             * @param message ListRemotesRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListRemotesRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListRemotesRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListRemotesRequest & rollcall.v1.ListRemotesRequest.$Shape} ListRemotesRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListRemotesRequest & rollcall.v1.ListRemotesRequest.$Shape;
+        }
+
+        namespace ListRemotesRequest {
+
+            /** Properties of a ListRemotesRequest. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListRemotesRequest. */
+            type $Shape = rollcall.v1.ListRemotesRequest.$Properties;
+        }
+
+        /**
+         * Properties of a RemoteReport.
+         * @deprecated Use rollcall.v1.RemoteReport.$Properties instead.
+         */
+        interface IRemoteReport extends rollcall.v1.RemoteReport.$Properties {
+        }
+
+        /** Represents a RemoteReport. */
+        class RemoteReport {
+
+            /**
+             * Constructs a new RemoteReport.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RemoteReport.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RemoteReport name. */
+            name: string;
+
+            /** RemoteReport servers. */
+            servers: string[];
+
+            /** RemoteReport gateway. */
+            gateway: string;
+
+            /** RemoteReport clusterId. */
+            clusterId: string;
+
+            /** RemoteReport problem. */
+            problem: string;
+
+            /** RemoteReport identity. */
+            identity: string;
+
+            /** RemoteReport tokenExpiresMs. */
+            tokenExpiresMs: number;
+
+            /** RemoteReport caExpiresMs. */
+            caExpiresMs: number;
+
+            /** RemoteReport services. */
+            services: string[];
+
+            /**
+             * Creates a new RemoteReport instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RemoteReport instance
+             */
+            static create(properties: rollcall.v1.RemoteReport.$Shape): rollcall.v1.RemoteReport & rollcall.v1.RemoteReport.$Shape;
+            static create(properties?: rollcall.v1.RemoteReport.$Properties): rollcall.v1.RemoteReport;
+
+            /**
+             * Encodes the specified RemoteReport message. Does not implicitly {@link rollcall.v1.RemoteReport.verify|verify} messages.
+             * @param message RemoteReport message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RemoteReport.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RemoteReport message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RemoteReport & rollcall.v1.RemoteReport.$Shape} RemoteReport
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RemoteReport & rollcall.v1.RemoteReport.$Shape;
+        }
+
+        namespace RemoteReport {
+
+            /** Properties of a RemoteReport. */
+            interface $Properties {
+
+                /** RemoteReport name */
+                name?: (string|null);
+
+                /** RemoteReport servers */
+                servers?: (string[]|null);
+
+                /** RemoteReport gateway */
+                gateway?: (string|null);
+
+                /** RemoteReport clusterId */
+                clusterId?: (string|null);
+
+                /** RemoteReport problem */
+                problem?: (string|null);
+
+                /** RemoteReport identity */
+                identity?: (string|null);
+
+                /** RemoteReport tokenExpiresMs */
+                tokenExpiresMs?: (number|null);
+
+                /** RemoteReport caExpiresMs */
+                caExpiresMs?: (number|null);
+
+                /** RemoteReport services */
+                services?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RemoteReport. */
+            type $Shape = rollcall.v1.RemoteReport.$Properties;
+        }
+
+        /**
+         * Properties of a ListRemotesResponse.
+         * @deprecated Use rollcall.v1.ListRemotesResponse.$Properties instead.
+         */
+        interface IListRemotesResponse extends rollcall.v1.ListRemotesResponse.$Properties {
+        }
+
+        /** Represents a ListRemotesResponse. */
+        class ListRemotesResponse {
+
+            /**
+             * Constructs a new ListRemotesResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListRemotesResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListRemotesResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** ListRemotesResponse clusterName. */
+            clusterName: string;
+
+            /** ListRemotesResponse remotes. */
+            remotes: rollcall.v1.RemoteReport.$Properties[];
+
+            /** ListRemotesResponse active. */
+            active: rollcall.v1.FallbackReport.$Properties[];
+
+            /**
+             * Creates a new ListRemotesResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListRemotesResponse instance
+             */
+            static create(properties: rollcall.v1.ListRemotesResponse.$Shape): rollcall.v1.ListRemotesResponse & rollcall.v1.ListRemotesResponse.$Shape;
+            static create(properties?: rollcall.v1.ListRemotesResponse.$Properties): rollcall.v1.ListRemotesResponse;
+
+            /**
+             * Encodes the specified ListRemotesResponse message. Does not implicitly {@link rollcall.v1.ListRemotesResponse.verify|verify} messages.
+             * @param message ListRemotesResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListRemotesResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListRemotesResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListRemotesResponse & rollcall.v1.ListRemotesResponse.$Shape} ListRemotesResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListRemotesResponse & rollcall.v1.ListRemotesResponse.$Shape;
+        }
+
+        namespace ListRemotesResponse {
+
+            /** Properties of a ListRemotesResponse. */
+            interface $Properties {
+
+                /** ListRemotesResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** ListRemotesResponse clusterName */
+                clusterName?: (string|null);
+
+                /** ListRemotesResponse remotes */
+                remotes?: (rollcall.v1.RemoteReport.$Properties[]|null);
+
+                /** ListRemotesResponse active */
+                active?: (rollcall.v1.FallbackReport.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListRemotesResponse. */
+            type $Shape = rollcall.v1.ListRemotesResponse.$Properties;
         }
 
         /**

@@ -17589,6 +17589,8 @@ export const rollcall = $root.rollcall = (() => {
             WatchCreate.prototype.filter = null;
             WatchCreate.prototype.clusterId = "";
             WatchCreate.prototype.obeysRoutes = false;
+            WatchCreate.prototype.cluster = "";
+            WatchCreate.prototype.fallback = false;
 
             WatchCreate.create = function(properties) {
                 return new WatchCreate(properties);
@@ -17623,6 +17625,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(82).string(message.clusterId);
                 if (message.obeysRoutes != null && $Object.hasOwnProperty.call(message, "obeysRoutes") && message.obeysRoutes !== false)
                     writer.uint32(88).bool(message.obeysRoutes);
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(98).string(message.cluster);
+                if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback") && message.fallback !== false)
+                    writer.uint32(104).bool(message.fallback);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -17750,6 +17756,24 @@ export const rollcall = $root.rollcall = (() => {
                                 message.obeysRoutes = value;
                             else
                                 delete message.obeysRoutes;
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
+                    case 13: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.fallback = value;
+                            else
+                                delete message.fallback;
                             continue;
                         }
                     }
@@ -18158,6 +18182,7 @@ export const rollcall = $root.rollcall = (() => {
             WatchResponse.prototype.errorMessage = "";
             WatchResponse.prototype.errorStatus = $util.newBuffer([]);
             WatchResponse.prototype.coalesced = false;
+            WatchResponse.prototype.hasFallbacks = false;
 
             WatchResponse.create = function(properties) {
                 return new WatchResponse(properties);
@@ -18193,6 +18218,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(80).bool(message.coalesced);
                 if (message.errorStatus != null && $Object.hasOwnProperty.call(message, "errorStatus") && message.errorStatus.length)
                     writer.uint32(90).bytes(message.errorStatus);
+                if (message.hasFallbacks != null && $Object.hasOwnProperty.call(message, "hasFallbacks") && message.hasFallbacks !== false)
+                    writer.uint32(96).bool(message.hasFallbacks);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -18319,6 +18346,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.coalesced = value;
                             else
                                 delete message.coalesced;
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.hasFallbacks = value;
+                            else
+                                delete message.hasFallbacks;
                             continue;
                         }
                     }
@@ -19392,6 +19428,7 @@ export const rollcall = $root.rollcall = (() => {
             InstanceView.prototype.meta = null;
             InstanceView.prototype.condition = null;
             InstanceView.prototype.route = null;
+            InstanceView.prototype.elsewhere = null;
 
             InstanceView.create = function(properties) {
                 return new InstanceView(properties);
@@ -19412,6 +19449,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.InstanceCondition.encode(message.condition, writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.route != null && $Object.hasOwnProperty.call(message, "route"))
                     $root.rollcall.v1.RouteMark.encode(message.route, writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.elsewhere != null && $Object.hasOwnProperty.call(message, "elsewhere"))
+                    $root.rollcall.v1.Elsewhere.encode(message.elsewhere, writer.uint32(42).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -19469,6 +19508,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.route = $root.rollcall.v1.RouteMark.decode(reader, reader.size(), $undefined, _depth + 1, message.route);
                             continue;
                         }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.elsewhere = $root.rollcall.v1.Elsewhere.decode(reader, reader.size(), $undefined, _depth + 1, message.elsewhere);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -19487,6 +19532,140 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return InstanceView;
+        });
+
+        $late(v1, 'Elsewhere', function() {
+
+            const Elsewhere = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Elsewhere.prototype.cluster = "";
+            Elsewhere.prototype.stale = false;
+            Elsewhere.prototype.gateway = "";
+            Elsewhere.prototype.atLeast = 0;
+            Elsewhere.prototype.rank = 0;
+
+            Elsewhere.create = function(properties) {
+                return new Elsewhere(properties);
+            };
+
+            Elsewhere.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(10).string(message.cluster);
+                if (message.stale != null && $Object.hasOwnProperty.call(message, "stale") && message.stale !== false)
+                    writer.uint32(16).bool(message.stale);
+                if (message.gateway != null && $Object.hasOwnProperty.call(message, "gateway") && message.gateway !== "")
+                    writer.uint32(26).string(message.gateway);
+                if (message.atLeast != null && $Object.hasOwnProperty.call(message, "atLeast") && message.atLeast !== 0)
+                    writer.uint32(32).uint32(message.atLeast);
+                if (message.rank != null && $Object.hasOwnProperty.call(message, "rank") && message.rank !== 0)
+                    writer.uint32(40).uint32(message.rank);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Elsewhere.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Elsewhere();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.stale = value;
+                            else
+                                delete message.stale;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.gateway = value;
+                            else
+                                delete message.gateway;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.atLeast = value;
+                            else
+                                delete message.atLeast;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.rank = value;
+                            else
+                                delete message.rank;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Elsewhere;
         });
 
         $late(v1, 'RouteMark', function() {
@@ -21051,6 +21230,7 @@ export const rollcall = $root.rollcall = (() => {
             ResolveRequest.prototype.consistency = 0;
             ResolveRequest.prototype.minRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ResolveRequest.prototype.filter = null;
+            ResolveRequest.prototype.cluster = "";
 
             ResolveRequest.create = function(properties) {
                 return new ResolveRequest(properties);
@@ -21083,6 +21263,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(72).uint64(message.minRevision);
                 if (message.filter != null && $Object.hasOwnProperty.call(message, "filter"))
                     $root.rollcall.v1.InstanceFilter.encode(message.filter, writer.uint32(82).fork(), _depth + 1).ldelim();
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(90).string(message.cluster);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21203,6 +21385,15 @@ export const rollcall = $root.rollcall = (() => {
                             message.filter = $root.rollcall.v1.InstanceFilter.decode(reader, reader.size(), $undefined, _depth + 1, message.filter);
                             continue;
                         }
+                    case 11: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -21240,6 +21431,7 @@ export const rollcall = $root.rollcall = (() => {
             ResolvedEndpoint.prototype.weight = 0;
             ResolvedEndpoint.prototype.zone = "";
             ResolvedEndpoint.prototype.version = "";
+            ResolvedEndpoint.prototype.cluster = "";
 
             ResolvedEndpoint.create = function(properties) {
                 return new ResolvedEndpoint(properties);
@@ -21268,6 +21460,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(58).string(message.zone);
                 if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
                     writer.uint32(66).string(message.version);
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(74).string(message.cluster);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21373,6 +21567,15 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.version;
                             continue;
                         }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -21409,6 +21612,9 @@ export const rollcall = $root.rollcall = (() => {
             ResolveResponse.prototype.known = false;
             ResolveResponse.prototype.registered = 0;
             ResolveResponse.prototype.callable = 0;
+            ResolveResponse.prototype.cluster = "";
+            ResolveResponse.prototype.gateway = "";
+            ResolveResponse.prototype.stale = false;
 
             ResolveResponse.create = function(properties) {
                 return new ResolveResponse(properties);
@@ -21434,6 +21640,12 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(40).uint32(message.registered);
                 if (message.callable != null && $Object.hasOwnProperty.call(message, "callable") && message.callable !== 0)
                     writer.uint32(48).uint32(message.callable);
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(58).string(message.cluster);
+                if (message.gateway != null && $Object.hasOwnProperty.call(message, "gateway") && message.gateway !== "")
+                    writer.uint32(66).string(message.gateway);
+                if (message.stale != null && $Object.hasOwnProperty.call(message, "stale") && message.stale !== false)
+                    writer.uint32(72).bool(message.stale);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21515,6 +21727,33 @@ export const rollcall = $root.rollcall = (() => {
                                 message.callable = value;
                             else
                                 delete message.callable;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.gateway = value;
+                            else
+                                delete message.gateway;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.stale = value;
+                            else
+                                delete message.stale;
                             continue;
                         }
                     }
@@ -22049,6 +22288,7 @@ export const rollcall = $root.rollcall = (() => {
             ExplainResponse.prototype.more = false;
             ExplainResponse.prototype.degraded = false;
             ExplainResponse.prototype.drains = $util.emptyArray;
+            ExplainResponse.prototype.fallback = null;
 
             ExplainResponse.create = function(properties) {
                 return new ExplainResponse(properties);
@@ -22075,6 +22315,8 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.drains != null && message.drains.length)
                     for (let i = 0; i < message.drains.length; ++i)
                         $root.rollcall.v1.Drain.encode(message.drains[i], writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
+                    $root.rollcall.v1.FallbackReport.encode(message.fallback, writer.uint32(58).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -22157,6 +22399,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.drains.push($root.rollcall.v1.Drain.decode(reader, reader.size(), $undefined, _depth + 1));
                             continue;
                         }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            message.fallback = $root.rollcall.v1.FallbackReport.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -22175,6 +22423,275 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ExplainResponse;
+        });
+
+        $late(v1, 'FallbackReport', function() {
+
+            const FallbackReport = function (properties) {
+                this.places = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FallbackReport.prototype.namespace = "";
+            FallbackReport.prototype.service = "";
+            FallbackReport.prototype.atLeast = 0;
+            FallbackReport.prototype.callable = 0;
+            FallbackReport.prototype.places = $util.emptyArray;
+
+            FallbackReport.create = function(properties) {
+                return new FallbackReport(properties);
+            };
+
+            FallbackReport.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.namespace != null && $Object.hasOwnProperty.call(message, "namespace") && message.namespace !== "")
+                    writer.uint32(10).string(message.namespace);
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(18).string(message.service);
+                if (message.atLeast != null && $Object.hasOwnProperty.call(message, "atLeast") && message.atLeast !== 0)
+                    writer.uint32(24).uint32(message.atLeast);
+                if (message.callable != null && $Object.hasOwnProperty.call(message, "callable") && message.callable !== 0)
+                    writer.uint32(32).uint32(message.callable);
+                if (message.places != null && message.places.length)
+                    for (let i = 0; i < message.places.length; ++i)
+                        $root.rollcall.v1.FallbackPlace.encode(message.places[i], writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FallbackReport.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FallbackReport();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.namespace = value;
+                            else
+                                delete message.namespace;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.atLeast = value;
+                            else
+                                delete message.atLeast;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.callable = value;
+                            else
+                                delete message.callable;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.places && message.places.length))
+                                message.places = [];
+                            message.places.push($root.rollcall.v1.FallbackPlace.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FallbackReport;
+        });
+
+        $late(v1, 'FallbackPlace', function() {
+
+            const FallbackPlace = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FallbackPlace.prototype.cluster = "";
+            FallbackPlace.prototype.percent = 0;
+            FallbackPlace.prototype.callable = 0;
+            FallbackPlace.prototype.problem = "";
+            FallbackPlace.prototype.hasGateway = false;
+
+            FallbackPlace.create = function(properties) {
+                return new FallbackPlace(properties);
+            };
+
+            FallbackPlace.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
+                    writer.uint32(10).string(message.cluster);
+                if (message.percent != null && $Object.hasOwnProperty.call(message, "percent") && message.percent !== 0)
+                    writer.uint32(16).uint32(message.percent);
+                if (message.callable != null && $Object.hasOwnProperty.call(message, "callable") && message.callable !== 0)
+                    writer.uint32(24).uint32(message.callable);
+                if (message.problem != null && $Object.hasOwnProperty.call(message, "problem") && message.problem !== "")
+                    writer.uint32(34).string(message.problem);
+                if (message.hasGateway != null && $Object.hasOwnProperty.call(message, "hasGateway") && message.hasGateway !== false)
+                    writer.uint32(40).bool(message.hasGateway);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FallbackPlace.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FallbackPlace();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.cluster = value;
+                            else
+                                delete message.cluster;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.percent = value;
+                            else
+                                delete message.percent;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.callable = value;
+                            else
+                                delete message.callable;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.problem = value;
+                            else
+                                delete message.problem;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.hasGateway = value;
+                            else
+                                delete message.hasGateway;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FallbackPlace;
         });
 
         $late(v1, 'DrainRequest', function() {
@@ -22925,6 +23442,105 @@ export const rollcall = $root.rollcall = (() => {
             return ServiceTls;
         });
 
+        $late(v1, 'Fallback', function() {
+
+            const Fallback = function (properties) {
+                this.clusters = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Fallback.prototype.clusters = $util.emptyArray;
+            Fallback.prototype.atLeast = 0;
+
+            Fallback.create = function(properties) {
+                return new Fallback(properties);
+            };
+
+            Fallback.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.clusters != null && message.clusters.length)
+                    for (let i = 0; i < message.clusters.length; ++i)
+                        writer.uint32(10).string(message.clusters[i]);
+                if (message.atLeast != null && $Object.hasOwnProperty.call(message, "atLeast") && message.atLeast !== 0)
+                    writer.uint32(16).uint32(message.atLeast);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Fallback.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Fallback();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.clusters && message.clusters.length))
+                                message.clusters = [];
+                            message.clusters.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.atLeast = value;
+                            else
+                                delete message.atLeast;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Fallback;
+        });
+
         $late(v1, 'SetPolicyRequest', function() {
 
             const SetPolicyRequest = function (properties) {
@@ -22939,11 +23555,12 @@ export const rollcall = $root.rollcall = (() => {
             SetPolicyRequest.prototype.reason = "";
             SetPolicyRequest.prototype.route = null;
             SetPolicyRequest.prototype.tls = null;
+            SetPolicyRequest.prototype.fallback = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(SetPolicyRequest.prototype, "policy", {
-                get: $util.oneOfGetter($oneOfFields = ["route", "tls"]),
+                get: $util.oneOfGetter($oneOfFields = ["route", "tls", "fallback"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -22968,6 +23585,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.Route.encode(message.route, writer.uint32(34).fork(), _depth + 1).ldelim();
                 if (message.tls != null && $Object.hasOwnProperty.call(message, "tls"))
                     $root.rollcall.v1.ServiceTls.encode(message.tls, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
+                    $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -23040,6 +23659,13 @@ export const rollcall = $root.rollcall = (() => {
                                 break;
                             message.tls = $root.rollcall.v1.ServiceTls.decode(reader, reader.size(), $undefined, _depth + 1, message.tls);
                             message.policy = "tls";
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.fallback = $root.rollcall.v1.Fallback.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
+                            message.policy = "fallback";
                             continue;
                         }
                     }
@@ -23305,6 +23931,7 @@ export const rollcall = $root.rollcall = (() => {
             TrafficPolicy.prototype.reason = "";
             TrafficPolicy.prototype.route = null;
             TrafficPolicy.prototype.tls = null;
+            TrafficPolicy.prototype.fallback = null;
             TrafficPolicy.prototype.identity = "";
             TrafficPolicy.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             TrafficPolicy.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -23330,6 +23957,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.Route.encode(message.route, writer.uint32(34).fork(), _depth + 1).ldelim();
                 if (message.tls != null && $Object.hasOwnProperty.call(message, "tls"))
                     $root.rollcall.v1.ServiceTls.encode(message.tls, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
+                    $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
                     writer.uint32(82).string(message.identity);
                 if (message.timeMs != null && $Object.hasOwnProperty.call(message, "timeMs") && (typeof message.timeMs === "object" ? message.timeMs.low || message.timeMs.high : message.timeMs !== 0))
@@ -23406,6 +24035,12 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.tls = $root.rollcall.v1.ServiceTls.decode(reader, reader.size(), $undefined, _depth + 1, message.tls);
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.fallback = $root.rollcall.v1.Fallback.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
                             continue;
                         }
                     case 10: {
@@ -23549,6 +24184,611 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ListPoliciesResponse;
+        });
+
+        $late(v1, 'SetRemoteRequest', function() {
+
+            const SetRemoteRequest = function (properties) {
+                this.servers = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SetRemoteRequest.prototype.name = "";
+            SetRemoteRequest.prototype.servers = $util.emptyArray;
+            SetRemoteRequest.prototype.ca = "";
+            SetRemoteRequest.prototype.gateway = "";
+            SetRemoteRequest.prototype.reason = "";
+
+            SetRemoteRequest.create = function(properties) {
+                return new SetRemoteRequest(properties);
+            };
+
+            SetRemoteRequest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.name != null && $Object.hasOwnProperty.call(message, "name") && message.name !== "")
+                    writer.uint32(10).string(message.name);
+                if (message.servers != null && message.servers.length)
+                    for (let i = 0; i < message.servers.length; ++i)
+                        writer.uint32(18).string(message.servers[i]);
+                if (message.ca != null && $Object.hasOwnProperty.call(message, "ca") && message.ca !== "")
+                    writer.uint32(26).string(message.ca);
+                if (message.gateway != null && $Object.hasOwnProperty.call(message, "gateway") && message.gateway !== "")
+                    writer.uint32(34).string(message.gateway);
+                if (message.reason != null && $Object.hasOwnProperty.call(message, "reason") && message.reason !== "")
+                    writer.uint32(42).string(message.reason);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SetRemoteRequest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.SetRemoteRequest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.name = value;
+                            else
+                                delete message.name;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.servers && message.servers.length))
+                                message.servers = [];
+                            message.servers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.ca = value;
+                            else
+                                delete message.ca;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.gateway = value;
+                            else
+                                delete message.gateway;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.reason = value;
+                            else
+                                delete message.reason;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return SetRemoteRequest;
+        });
+
+        $late(v1, 'SetRemoteResponse', function() {
+
+            const SetRemoteResponse = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SetRemoteResponse.prototype.header = null;
+            SetRemoteResponse.prototype.existed = false;
+
+            SetRemoteResponse.create = function(properties) {
+                return new SetRemoteResponse(properties);
+            };
+
+            SetRemoteResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
+                    $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.existed != null && $Object.hasOwnProperty.call(message, "existed") && message.existed !== false)
+                    writer.uint32(16).bool(message.existed);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SetRemoteResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.SetRemoteResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.header = $root.rollcall.v1.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.existed = value;
+                            else
+                                delete message.existed;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return SetRemoteResponse;
+        });
+
+        $late(v1, 'ListRemotesRequest', function() {
+
+            const ListRemotesRequest = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ListRemotesRequest.create = function(properties) {
+                return new ListRemotesRequest(properties);
+            };
+
+            ListRemotesRequest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ListRemotesRequest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ListRemotesRequest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    reader.skipType(tag & 7, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ListRemotesRequest;
+        });
+
+        $late(v1, 'RemoteReport', function() {
+
+            const RemoteReport = function (properties) {
+                this.servers = [];
+                this.services = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RemoteReport.prototype.name = "";
+            RemoteReport.prototype.servers = $util.emptyArray;
+            RemoteReport.prototype.gateway = "";
+            RemoteReport.prototype.clusterId = "";
+            RemoteReport.prototype.problem = "";
+            RemoteReport.prototype.identity = "";
+            RemoteReport.prototype.tokenExpiresMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RemoteReport.prototype.caExpiresMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RemoteReport.prototype.services = $util.emptyArray;
+
+            RemoteReport.create = function(properties) {
+                return new RemoteReport(properties);
+            };
+
+            RemoteReport.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.name != null && $Object.hasOwnProperty.call(message, "name") && message.name !== "")
+                    writer.uint32(10).string(message.name);
+                if (message.servers != null && message.servers.length)
+                    for (let i = 0; i < message.servers.length; ++i)
+                        writer.uint32(18).string(message.servers[i]);
+                if (message.gateway != null && $Object.hasOwnProperty.call(message, "gateway") && message.gateway !== "")
+                    writer.uint32(26).string(message.gateway);
+                if (message.clusterId != null && $Object.hasOwnProperty.call(message, "clusterId") && message.clusterId !== "")
+                    writer.uint32(34).string(message.clusterId);
+                if (message.problem != null && $Object.hasOwnProperty.call(message, "problem") && message.problem !== "")
+                    writer.uint32(42).string(message.problem);
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(50).string(message.identity);
+                if (message.tokenExpiresMs != null && $Object.hasOwnProperty.call(message, "tokenExpiresMs") && (typeof message.tokenExpiresMs === "object" ? message.tokenExpiresMs.low || message.tokenExpiresMs.high : message.tokenExpiresMs !== 0))
+                    writer.uint32(56).uint64(message.tokenExpiresMs);
+                if (message.caExpiresMs != null && $Object.hasOwnProperty.call(message, "caExpiresMs") && (typeof message.caExpiresMs === "object" ? message.caExpiresMs.low || message.caExpiresMs.high : message.caExpiresMs !== 0))
+                    writer.uint32(64).uint64(message.caExpiresMs);
+                if (message.services != null && message.services.length)
+                    for (let i = 0; i < message.services.length; ++i)
+                        writer.uint32(74).string(message.services[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RemoteReport.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RemoteReport();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.name = value;
+                            else
+                                delete message.name;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.servers && message.servers.length))
+                                message.servers = [];
+                            message.servers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.gateway = value;
+                            else
+                                delete message.gateway;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.clusterId = value;
+                            else
+                                delete message.clusterId;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.problem = value;
+                            else
+                                delete message.problem;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.tokenExpiresMs = value;
+                            else
+                                delete message.tokenExpiresMs;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.caExpiresMs = value;
+                            else
+                                delete message.caExpiresMs;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.services && message.services.length))
+                                message.services = [];
+                            message.services.push(reader.stringVerify());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RemoteReport;
+        });
+
+        $late(v1, 'ListRemotesResponse', function() {
+
+            const ListRemotesResponse = function (properties) {
+                this.remotes = [];
+                this.active = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ListRemotesResponse.prototype.header = null;
+            ListRemotesResponse.prototype.clusterName = "";
+            ListRemotesResponse.prototype.remotes = $util.emptyArray;
+            ListRemotesResponse.prototype.active = $util.emptyArray;
+
+            ListRemotesResponse.create = function(properties) {
+                return new ListRemotesResponse(properties);
+            };
+
+            ListRemotesResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
+                    $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.clusterName != null && $Object.hasOwnProperty.call(message, "clusterName") && message.clusterName !== "")
+                    writer.uint32(18).string(message.clusterName);
+                if (message.remotes != null && message.remotes.length)
+                    for (let i = 0; i < message.remotes.length; ++i)
+                        $root.rollcall.v1.RemoteReport.encode(message.remotes[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.active != null && message.active.length)
+                    for (let i = 0; i < message.active.length; ++i)
+                        $root.rollcall.v1.FallbackReport.encode(message.active[i], writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ListRemotesResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ListRemotesResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.header = $root.rollcall.v1.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.clusterName = value;
+                            else
+                                delete message.clusterName;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.remotes && message.remotes.length))
+                                message.remotes = [];
+                            message.remotes.push($root.rollcall.v1.RemoteReport.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.active && message.active.length))
+                                message.active = [];
+                            message.active.push($root.rollcall.v1.FallbackReport.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ListRemotesResponse;
         });
 
         $late(v1, 'ListWatchersRequest', function() {

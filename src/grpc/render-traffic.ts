@@ -1,14 +1,17 @@
 import type {
   DrainAnswer,
   ExplainAnswer,
+  FallbackReport,
   InstanceReport,
   ListPoliciesAnswer,
+  ListRemotesAnswer,
   ListWatchersAnswer,
   ResolveAnswer,
   ResolvedEndpoint,
   UndrainAnswer,
 } from '../api/traffic-types.ts';
 import type { Header } from '../api/types.ts';
+import { assert } from '../base/assert.ts';
 import { WireWriter } from '../base/wire-writer.ts';
 import { encodeDrain } from '../state-machine/condition-codec.ts';
 import type { Policy } from '../state-machine/policy-table.ts';
@@ -25,6 +28,8 @@ export function renderResolve(answer: ResolveAnswer): Uint8Array {
   begin(answer.header);
   for (const endpoint of endpoints) writer.bytesPresent(2, endpoint);
   writer.bool(3, answer.degraded).bool(4, answer.known).uint(5, answer.registered).uint(6, answer.callable);
+  const { place } = answer;
+  if (place !== undefined) writer.string(7, place.cluster).string(8, place.gateway).bool(9, place.isStale);
   return writer.finish();
 }
 
@@ -34,7 +39,12 @@ function encodedEndpoint(endpoint: ResolvedEndpoint): Uint8Array {
   const { id, address, port, protocol, name, weight, zone, version } = endpoint;
   writer.reset();
   writer.string(1, id).string(2, address).uint(3, port).string(4, protocol).string(5, name);
-  const encoded = writer.uint(6, weight).string(7, zone).string(8, version).finish();
+  const encoded = writer
+    .uint(6, weight)
+    .string(7, zone)
+    .string(8, version)
+    .string(9, endpoint.cluster ?? '')
+    .finish();
   encodedEndpoints.set(endpoint, encoded);
   return encoded;
 }
@@ -45,6 +55,31 @@ export function renderExplain(answer: ExplainAnswer): Uint8Array {
   for (const instance of answer.instances) writeReport(instance);
   writer.bool(4, answer.more).bool(5, answer.degraded);
   for (const drain of answer.drains) writer.bytesPresent(6, encodeDrain(drain));
+  if (answer.fallback !== undefined) writeFallback(7, answer.fallback);
+  return writer.finish();
+}
+
+function writeFallback(field: number, { atLeast, callable, namespace, places, service }: FallbackReport): void {
+  writer.beginMessage(field).string(1, namespace).string(2, service).uint(3, atLeast).uint(4, callable);
+  for (const { callable: there, cluster, hasGateway, percent, problem } of places) {
+    writer.beginMessage(5).string(1, cluster).uint(2, percent).uint(3, there).string(4, problem);
+    writer.bool(5, hasGateway).endMessage();
+  }
+  writer.endMessage();
+}
+
+export function renderListRemotes(answer: ListRemotesAnswer): Uint8Array {
+  begin(answer.header);
+  writer.string(2, answer.clusterName);
+  for (const remote of answer.remotes) {
+    writer.beginMessage(3).string(1, remote.name);
+    for (const server of remote.servers) writer.stringPresent(2, server);
+    writer.string(3, remote.gateway).string(4, remote.clusterId).string(5, remote.problem).string(6, remote.identity);
+    writer.uint(7, remote.tokenExpiresMs).uint(8, remote.caExpiresMs);
+    for (const { namespace, service } of remote.services) writer.stringPresent(9, `${namespace}/${service}`);
+    writer.endMessage();
+  }
+  for (const report of answer.active) writeFallback(4, report);
   return writer.finish();
 }
 
@@ -62,7 +97,7 @@ export function renderDrain(answer: DrainAnswer): Uint8Array {
   return writer.uint(2, answer.instances).finish();
 }
 
-/** SetPolicyResponse has the same fields. */
+/** SetPolicyResponse and SetRemoteResponse have the same fields. */
 export function renderUndrain(answer: UndrainAnswer): Uint8Array {
   begin(answer.header);
   return writer.bool(2, answer.existed).finish();
@@ -84,7 +119,12 @@ function writePolicy(policy: Policy): void {
     for (const { percent, version } of policy.shares)
       writer.beginMessage(1).string(1, version).uint(2, percent).endMessage();
     writer.uint(2, policy.reviewAfterMs);
+  } else if (policy.kind === 'fallback') {
+    writer.beginMessage(6);
+    for (const cluster of policy.clusters) writer.stringPresent(1, cluster);
+    writer.uint(2, policy.atLeast);
   } else {
+    assert(policy.kind === 'tls', 'a remote among the policies of services');
     writer.beginMessage(5).string(1, policy.trust).string(2, policy.certificate);
     for (const name of policy.names) writer.stringPresent(3, name);
   }

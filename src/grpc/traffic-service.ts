@@ -1,4 +1,4 @@
-import { parseListPolicies, parseSetPolicy } from '../api/parse-policies.ts';
+import { parseListPolicies, parseListRemotes, parseSetPolicy, parseSetRemote } from '../api/parse-policies.ts';
 import {
   parseDrain,
   parseExplain,
@@ -14,6 +14,7 @@ import {
   renderDrain,
   renderExplain,
   renderListPolicies,
+  renderListRemotes,
   renderListWatchers,
   renderReportHealth,
   renderResolve,
@@ -32,6 +33,8 @@ export function trafficService(traffic: TrafficApi, context: CallContext): GrpcS
       undrain: [parseUndrain, renderUndrain],
       setPolicy: [parseSetPolicy, renderUndrain],
       listPolicies: [parseListPolicies, renderListPolicies],
+      setRemote: [parseSetRemote, renderUndrain],
+      listRemotes: [parseListRemotes, renderListRemotes],
       listWatchers: [parseListWatchers, renderListWatchers],
       reportHealth: [parseReportHealth, renderReportHealth],
     }),

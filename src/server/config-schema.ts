@@ -86,6 +86,7 @@ export const configSchema = z.strictObject({
     wire: choice(wireNames).default('rollcall'),
   }),
   clusterName: clusterName().default('dc1'),
+  remoteTokens: directory().default('remote-tokens'),
   join: listOf(reachableAddress(), {
     other: 'write a list of addresses for clients, such as ["127.0.0.1:7410"]',
     max: joinMax,

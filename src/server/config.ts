@@ -25,6 +25,8 @@ export interface MemberConfig {
   readonly memberId: string;
   readonly clusterName: string;
   /** Absolute. */
+  readonly remoteTokens: string;
+  /** Absolute. */
   readonly dataDirectory: string;
   readonly initialMembers: readonly ConfiguredMember[];
   readonly listen: {
@@ -121,6 +123,7 @@ export function memberConfigOf(
     ...config,
     initialMembers,
     dataDirectory: directory.path,
+    remoteTokens: absolute(config.remoteTokens),
     tls: tlsPathsOf(config.tls, absolute),
     administrators: config.auth.administrators,
     issuers: issuersOf(config.auth, absolute),

@@ -8,13 +8,13 @@ import type { Member } from './member.ts';
 
 /** The port `listen.dns`. */
 export function dnsServer(
-  { replica, traffic, view }: Pick<Member, 'replica' | 'traffic' | 'view'>,
-  { clusterName, dns }: Pick<MemberConfig, 'clusterName' | 'dns'>,
+  { clusters: view, replica, traffic }: Pick<Member, 'clusters' | 'replica' | 'traffic'>,
+  { dns }: Pick<MemberConfig, 'dns'>,
   clock: Clock,
   onQuery: DnsServerOptions['onQuery'],
 ): DnsServer {
   const given = new GivenAnswers(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
-  const answerer = new DnsAnswerer({ ...dns, clusterName, given, random: new SystemRandom(), replica, view });
+  const answerer = new DnsAnswerer({ ...dns, given, random: new SystemRandom(), replica, view });
   return new DnsServer({ ...dns, answerer, clock, onQuery });
 }

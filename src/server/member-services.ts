@@ -5,6 +5,8 @@ import { ReplicatedKeysApi } from '../api/keys-api.ts';
 import { ReplicatedLocksApi } from '../api/locks-api.ts';
 import { ReplicaClusterApi } from '../api/cluster-api.ts';
 import { ReplicatedRegistryApi } from '../api/registry-api.ts';
+import { ClusterView } from '../api/cluster-view.ts';
+import { noRemotes, type RemoteSource } from '../api/remote-types.ts';
 import { SessionHub } from '../api/session-hub.ts';
 import { ServiceView } from '../api/service-view.ts';
 import { ReplicatedTrafficApi } from '../api/traffic-api.ts';
@@ -18,6 +20,7 @@ import { MemberHealth } from '../health/member-health.ts';
 import type { Probe } from '../health/probe.ts';
 import type { MemberReplica } from '../replica/member-replica.ts';
 import { unknownAgeMs } from '../replica/serving/freshness.ts';
+import { policyTableName } from '../state-machine/policy-table.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 
 export interface MemberServicesOptions {
@@ -25,6 +28,10 @@ export interface MemberServicesOptions {
   readonly replica: MemberReplica;
   readonly clock: Clock;
   readonly random: Random;
+  /** Default `dc1`. */
+  readonly clusterName?: string;
+  /** Default: there are no other clusters. */
+  readonly remotes?: RemoteSource;
   readonly peerAddress: string;
   readonly clientAddress: string;
   /** As ClusterApiOptions. Default: none. */
@@ -58,6 +65,7 @@ export interface MemberServices {
   readonly cluster: ReplicaClusterApi;
   readonly traffic: ReplicatedTrafficApi;
   readonly view: ServiceView;
+  readonly clusters: ClusterView;
   readonly config: ReplicatedConfigApi;
   readonly keys: ReplicatedKeysApi;
   readonly locks: ReplicatedLocksApi;
@@ -85,6 +93,9 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   });
   const sessions = new SessionHub({ replica, access, clock, random, onFatal });
   const { watchesPerConnectionMax } = limits;
+  const view = new ServiceView({ replica, access });
+  const { clusterName = 'dc1', remotes = noRemotes } = options;
+  const clusters = new ClusterView({ view, remotes, replica, clock, clusterName, access });
   const registry = new ReplicatedRegistryApi({
     replica,
     hub,
@@ -92,6 +103,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     sessions,
     access,
     watchesPerConnectionMax,
+    elsewhere: { clusters, clock },
   });
   const cluster = new ReplicaClusterApi({
     replica,
@@ -107,17 +119,8 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   });
   const { listeners = () => [], probe } = options.health ?? {};
   const health = new MemberHealth({ replica, clock, random, probe, listeners });
-  const view = new ServiceView({ replica, access });
-  const traffic = new ReplicatedTrafficApi({
-    replica,
-    hub,
-    view,
-    admission,
-    random,
-    access,
-    checks: health,
-    reports: health,
-  });
+  const parts = { replica, hub, view, clusters, admission, random, access };
+  const traffic = new ReplicatedTrafficApi({ ...parts, checks: health, reports: health });
   const config = new ReplicatedConfigApi({ replica, admission, clock, access });
   const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry });
   const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access });
@@ -130,6 +133,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     cluster,
     traffic,
     view,
+    clusters,
     config,
     keys,
     locks,
@@ -160,6 +164,7 @@ function watchHubOf({ clock, limits, replica }: MemberServicesOptions): WatchHub
     },
     clusterId: () => replica.clusterId,
     ageMs: () => replica.ageMs(),
+    hasFallbacks: () => replica.state.table(policyTableName).count('fallback') > 0,
     bounds: {
       watchesPerStreamMax: limits.watchesPerConnectionMax,
       // For open watches, and as many refused ones: see HubWatchSession.

@@ -1,4 +1,5 @@
 import type { Admission } from '../api/admission.ts';
+import type { ClusterView } from '../api/cluster-view.ts';
 import type { ConfigApi } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
 import type { SessionHub } from '../api/session-hub.ts';
@@ -26,6 +27,7 @@ import { MemberReplica } from '../replica/member-replica.ts';
 import type { ConsensusPort } from '../replica/consensus/consensus-port.ts';
 import { type ReplicaTimes, replicaTimes } from '../replica/times.ts';
 import type { ReplicaStatus } from '../replica/types.ts';
+import { Remotes } from '../remote/remotes.ts';
 import { RegistryState } from '../state-machine/registry-state.ts';
 import { stateMachineBounds } from '../state-machine/types.ts';
 import { type DirectoryLock, lockDirectory } from '../storage/directory-lock.ts';
@@ -61,6 +63,10 @@ export interface MemberTls extends ClientTlsOptions {
 export interface MemberOptions
   extends Omit<MemberReplicaOptions, 'consensus' | 'createState' | 'duties' | 'observer' | 'storage' | 'times'> {
   readonly version: string;
+  /** Default `dc1`. */
+  readonly clusterName?: string;
+  /** The directory with the tokens for other clusters. Default: there are none. */
+  readonly remoteTokens?: string;
   /** Absolute. */
   readonly dataDirectory: string;
   /** As NodeDisk.open. Default false. */
@@ -131,6 +137,8 @@ export class Member {
   readonly config: ConfigApi;
   readonly keys: KeysApi;
   readonly view: ServiceView;
+  readonly clusters: ClusterView;
+  readonly #remotes: Remotes;
   readonly #options: MemberOptions;
   readonly #lock: DirectoryLock;
   readonly #grpc: GrpcServer;
@@ -148,8 +156,10 @@ export class Member {
     const { clock, limits } = options;
     const advertised = [options.clientAddress, options.peerAddress];
     const onFatal = (error: unknown): void => options.replicaObserver.fatal(error);
+    this.#remotes = new Remotes({ replica, clock, tokenDirectory: options.remoteTokens ?? '' });
     const services = composeServices({
       ...options,
+      remotes: this.#remotes,
       replica,
       health: { probe: this.#probe(), listeners: () => ownListeners(this.#listening(), advertised) },
       onFatal,
@@ -164,10 +174,11 @@ export class Member {
     this.config = services.config;
     this.keys = services.keys;
     this.view = services.view;
+    this.clusters = services.clusters;
     this.#grpc = new GrpcServer({
       services: (context) => {
         const xds = new XdsServer(
-          { replica, view: this.view, access: this.access, observer: options.xdsObserver },
+          { replica, view: this.clusters, access: this.access, observer: options.xdsObserver },
           context,
         );
         this.traffic.addWatchers(xds);
@@ -312,6 +323,7 @@ export class Member {
     // First, while calls still arrive: calls until the end of the drain then go to the new leader.
     await this.replica.handOver(graceMs / 2);
     this.#health.stop();
+    this.#remotes.stop();
     this.hub.stop('the member is stopping');
     await this.#grpc.drain(graceMs);
     try {

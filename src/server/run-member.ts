@@ -1,3 +1,4 @@
+import { remoteCounts } from '../api/fallback-reports.ts';
 import { countOverdueRoutes } from '../api/policies.ts';
 import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
@@ -181,6 +182,7 @@ class MemberRun {
       stateBytes: () => member.replica.state.storedBytes,
       configSize: () => sizeOfKeys(member.replica.state.table(configTableName)),
       overdueRoutes: () => countOverdueRoutes(member.replica.state, this.#clock.wallMs()),
+      remotes: () => remoteCounts(member.clusters),
       watchCounts: () => member.hub.counts(),
       callsInFlight: () => member.callsInFlight,
       droppedLogLines: () => this.#log.droppedLines(),
@@ -242,6 +244,8 @@ class MemberRun {
       ...(join === undefined ? {} : { join: { ask: join.ask } }),
       ...(rejoin === undefined ? {} : { rejoin: { ask: rejoin.ask } }),
       ...(joinRestored === undefined ? {} : { joinRestored: { ask: joinRestored.ask } }),
+      clusterName: config.clusterName,
+      remoteTokens: config.remoteTokens,
       dataDirectory: config.dataDirectory,
       initialMembers: config.initialMembers.map(({ id, peerAddress }) => ({ id, peerAddress })),
       listenClient: config.listen.client,

@@ -20,7 +20,10 @@ import { serviceMetricsRoute } from '../http/service-metrics.ts';
 import type { Member } from './member.ts';
 
 export interface WebServerOptions {
-  readonly member: Pick<Member, 'access' | 'calls' | 'config' | 'keys' | 'registry' | 'replica' | 'traffic' | 'view'>;
+  readonly member: Pick<
+    Member,
+    'access' | 'calls' | 'clusters' | 'config' | 'keys' | 'registry' | 'replica' | 'traffic' | 'view'
+  >;
   /** Of Rollcall. */
   readonly version: string;
   readonly clusterName: string;
@@ -40,7 +43,7 @@ const connectionsMax = 6_000;
 /** The HTTP port `listen.web`: what it shows of services depends on the rights of the caller. */
 export function webServer(options: WebServerOptions): HttpServer {
   const { member, clock, clusterName, tls, jwt, isOwnName, onError, version } = options;
-  const { access, config, keys, registry, replica, traffic, view } = member;
+  const { access, clusters, config, keys, registry, replica, traffic, view } = member;
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
@@ -81,6 +84,7 @@ export function webServer(options: WebServerOptions): HttpServer {
       consulRoute({
         access,
         clock,
+        clusters,
         config,
         counts,
         datacenter: clusterName,

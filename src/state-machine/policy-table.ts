@@ -28,8 +28,25 @@ export interface TlsPolicy {
   readonly names: readonly string[];
 }
 
+/** Sends calls to other clusters while fewer than `atLeast` instances can be called here. */
+export interface FallbackPolicy {
+  readonly kind: 'fallback';
+  readonly clusters: readonly string[];
+  readonly atLeast: number;
+}
+
+/** How another cluster is reached. Its record has no namespace, and the name of the cluster in place of a service. */
+export interface RemotePolicy {
+  readonly kind: 'remote';
+  readonly servers: readonly string[];
+  /** PEM; '': no TLS. */
+  readonly ca: string;
+  /** `host:port`; '': its instances are called directly. */
+  readonly gateway: string;
+}
+
 /** What operators have ordered for the calls to a service. A service has at most one policy of each kind. */
-export type Policy = RoutePolicy | TlsPolicy;
+export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy;
 
 export interface PolicyRecord<Kind extends Policy = Policy> extends ServiceName {
   readonly policy: Kind;
@@ -52,8 +69,11 @@ export interface PolicyResult {
 }
 
 export const policyTableName = 'policies';
-export const policyKinds = ['route', 'tls'] as const satisfies readonly Policy['kind'][];
-export const policyBounds = { sharesMax: 8, tlsNamesMax: 4 } as const;
+/** Those of services. */
+export const policyKinds = ['route', 'tls', 'fallback'] as const satisfies readonly Policy['kind'][];
+export const policyBounds = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
+/** In place of a service: a fallback for all of a namespace that have none of their own. */
+export const allServices = '*';
 
 const policyShape = variant<Policy>('policy', {
   route: fields({
@@ -61,6 +81,8 @@ const policyShape = variant<Policy>('policy', {
     reviewAfterMs: varint,
   }),
   tls: fields({ trust: text, certificate: text, names: listOf(text, policyBounds.tlsNamesMax) }),
+  fallback: fields({ clusters: listOf(text, policyBounds.clustersMax), atLeast: varint }),
+  remote: fields({ servers: listOf(text, policyBounds.serversMax), ca: text, gateway: text }),
 });
 const commandShape = variant<PolicyCommand>('change of a policy', {
   set: fields({ namespace: text, service: text, policy: policyShape }),
@@ -77,6 +99,7 @@ export const policyTable: Table<PolicyCommand, PolicyResult> = {
   commands: commandShape,
   results: resultShape,
   changesMax: 1_000,
+  changeBytesMax: 4 * 1024 * 1024,
   onlyRemoves: (command) => command.kind !== 'set' || isEmptyPolicy(command.policy),
   apply: (turn, command) => ({
     existed: command.kind === 'set' ? set(turn, command, command.policy) : forgetRoute(turn, command),
@@ -92,7 +115,15 @@ export function decodePolicyResult(result: Uint8Array): PolicyResult {
 }
 
 export function isEmptyPolicy(policy: Policy): boolean {
-  return policy.kind === 'route' ? policy.shares.length === 0 : policy.trust === '';
+  if (policy.kind === 'tls') return policy.trust === '';
+  if (policy.kind === 'route') return policy.shares.length === 0;
+  return (policy.kind === 'remote' ? policy.servers : policy.clusters).length === 0;
+}
+
+/** The fallback of a service, or else that of its namespace. */
+export function fallbackOf(table: TableReader, name: ServiceName): FallbackPolicy | undefined {
+  if (table.count('fallback') === 0) return undefined;
+  return (policyOf(table, 'fallback', name) ?? policyOf(table, 'fallback', { ...name, service: allServices }))?.policy;
 }
 
 type OfKind<Kind> = PolicyRecord<Extract<Policy, { readonly kind: Kind }>>;

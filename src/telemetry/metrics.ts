@@ -15,6 +15,7 @@ export interface MetricsSource {
   stateBytes(): number;
   configSize(): { readonly followed: number; readonly bytes: number };
   overdueRoutes(): number;
+  remotes(): { readonly troubled: number; readonly active: number };
   watchCounts(): WatchCounts;
   callsInFlight(): number;
   droppedLogLines(): number;
@@ -60,6 +61,13 @@ class KeptCount<Label extends string = never> {
  */
 export class MemberMetrics {
   readonly registry = new Registry();
+
+  // Other clusters.
+  readonly remotesTroubled = this.#gauge(
+    'rollcall_remotes_troubled',
+    'Other clusters with which this member has a problem.',
+  );
+  readonly fallbacksActive = this.#gauge('rollcall_fallbacks_active', 'Services whose calls go to other clusters.');
 
   // Routes, xDS and DNS.
   readonly routesOverdue = this.#gauge('rollcall_routes_overdue', 'Routes that have passed the date of their review.');
@@ -239,6 +247,9 @@ export class MemberMetrics {
     const config = source.configSize();
     this.configKeys.set(config.followed);
     this.configBytes.set(config.bytes);
+    const remotes = source.remotes();
+    this.remotesTroubled.set(remotes.troubled);
+    this.fallbacksActive.set(remotes.active);
     this.routesOverdue.set(source.overdueRoutes());
     this.services.set(services);
     this.instances.set(instances);

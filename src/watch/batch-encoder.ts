@@ -38,6 +38,8 @@ export interface BatchHeader {
   readonly clusterId: string;
   readonly linearizable: boolean;
   readonly ageMs: number;
+  /** Some service has a fallback. Default: none has. */
+  readonly hasFallbacks?: boolean;
 }
 
 /** Appends an event to a WatchResponse for watches that see it as this kind. */
@@ -91,6 +93,7 @@ export function encodeBody(to: number, segment: Uint8Array, flags: BodyFlags, he
     .string(5, header.clusterId)
     .endMessage()
     .bool(10, flags.coalesced ?? false)
+    .bool(12, header.hasFallbacks ?? false)
     .finish();
 }
 

@@ -32,6 +32,8 @@ export interface WatchHubOptions {
   readonly clusterId: () => string;
   /** The greatest possible age of the applied state. */
   readonly ageMs: () => number;
+  /** Whether some service has a fallback. Default: none has. */
+  readonly hasFallbacks?: () => boolean;
   readonly bounds?: Partial<WatchBounds>;
 }
 
@@ -256,6 +258,7 @@ export class WatchHub {
 
   #header(linearizable: boolean): BatchHeader {
     const { ageMs, clusterId, memberId: member } = this.#options;
-    return { member, clusterId: clusterId(), linearizable, ageMs: linearizable ? 0 : ageMs() };
+    const hasFallbacks = this.#options.hasFallbacks?.() ?? false;
+    return { member, clusterId: clusterId(), linearizable, ageMs: linearizable ? 0 : ageMs(), hasFallbacks };
   }
 }

@@ -49,15 +49,13 @@ function problemOf({ address }: Candidate): string | undefined {
 /**
  * A ClusterLoadAssignment without its name. Route, zones and weights all become weights of localities in one cluster:
  * clients lose calls when the clusters of a route change.
- *
- * @param all Also the instances that cannot be called.
  */
 export function assignmentOf(
   usable: readonly Candidate[],
-  all: readonly Candidate[],
+  set: ServiceSet,
   { isEnvoy, zone }: Pick<XdsNode, 'isEnvoy' | 'zone'>,
 ): Uint8Array {
-  const localities = usable.length === 0 && !isEnvoy ? [nowhere] : localitiesOf(callShares(usable, all, zone));
+  const localities = usable.length === 0 && !isEnvoy ? [nowhere] : localitiesOf(callShares(usable, set, zone));
   // Clients reject a gap between priorities.
   const ranks = [...new Set(localities.map(({ rank }) => rank))].sort((a, b) => a - b);
   writer.reset();

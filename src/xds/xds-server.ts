@@ -1,7 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import { apiBounds } from '../api/bounds.ts';
-import type { ServiceView } from '../api/service-view.ts';
+import type { ClusterView } from '../api/cluster-view.ts';
 import type { Watcher, WatcherSource } from '../api/traffic-types.ts';
 import type { Access } from '../auth/access.ts';
 import { RollcallError } from '../base/errors.ts';
@@ -27,7 +27,7 @@ export interface XdsObserver {
 
 export interface XdsServerOptions {
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
-  readonly view: Pick<ServiceView, 'follow' | 'read'>;
+  readonly view: ClusterView;
   readonly access: Access;
   /** Undefined: nobody is told. */
   readonly observer: XdsObserver | undefined;

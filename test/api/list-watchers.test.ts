@@ -3,6 +3,8 @@ import { Admission } from '../../src/api/admission.ts';
 import { apiBounds } from '../../src/api/bounds.ts';
 import { fittingPage } from '../../src/api/list-watchers.ts';
 import { parseExplain, parseListWatchers } from '../../src/api/parse-traffic.ts';
+import { ClusterView } from '../../src/api/cluster-view.ts';
+import { noRemotes } from '../../src/api/remote-types.ts';
 import { ServiceView } from '../../src/api/service-view.ts';
 import { ReplicatedTrafficApi } from '../../src/api/traffic-api.ts';
 import type { ListWatchersAnswer } from '../../src/api/traffic-types.ts';
@@ -15,6 +17,7 @@ import type { WatchSpec, WatchStream } from '../../src/watch/types.ts';
 import { WatchHub } from '../../src/watch/watch-hub.ts';
 import { MemoryCluster } from '../kit/doubles/memory-cluster.ts';
 import { caller, TrafficDouble } from '../kit/doubles/traffic-double.ts';
+import { ManualClock } from '../kit/twins/manual-clock.ts';
 
 const { v1 } = rollcall;
 const plain: WatchSpec = {
@@ -57,7 +60,23 @@ async function startCluster() {
     };
     const reports = { report: () => Promise.reject(new Error('no reports here')) };
     const view = new ServiceView({ replica });
-    const api = new ReplicatedTrafficApi({ replica, hub, view, admission: new Admission(), random, checks, reports });
+    const clusters = new ClusterView({
+      view,
+      replica,
+      remotes: noRemotes,
+      clock: new ManualClock(),
+      clusterName: 'dc1',
+    });
+    const api = new ReplicatedTrafficApi({
+      replica,
+      hub,
+      view,
+      clusters,
+      admission: new Admission(),
+      random,
+      checks,
+      reports,
+    });
     return { id, hub, api };
   });
   const memberOf = (id: string) =>

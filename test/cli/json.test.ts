@@ -179,6 +179,12 @@ describe('JSON of the commands', () => {
     expect(await printed('rollcall.route.v1', 'route', 'call')).toMatchObject({ versions: [{ version: 'v2' }, {}] });
     await printed('rollcall.policies.v1', 'secure', 'call');
     await printed('rollcall.policies.v1', 'route');
+    await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
+    await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
+    await printed('rollcall.policies.v1', 'fallback');
+    expect(await printed('rollcall.explain.v1', 'explain', 'call')).toMatchObject({ fallback: { atLeast: 1 } });
+    await printed('rollcall.remotes.v1', 'remote', 'list');
+    await printed('rollcall.remote-set.v1', 'remote', 'remove', 'eu');
     await printed('rollcall.discover.v1', 'discover', 'call');
   });
 

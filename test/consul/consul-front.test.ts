@@ -13,6 +13,8 @@ function fronted(): { readonly front: ConsulFront; readonly replica: ReplicaDoub
     replica,
     clock: replica.clock,
     waitingMax: 2,
+    datacenter: 'dc1',
+    clusters: { isRemote: () => false },
     access: { check: () => undefined, sees: () => true },
     counts: { follow: () => () => undefined },
     callerOf: () => Promise.resolve({}),

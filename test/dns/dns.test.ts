@@ -13,17 +13,16 @@ import {
 } from 'dns-packet';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ServiceView } from '../../src/api/service-view.ts';
 import { Access } from '../../src/auth/access.ts';
 import { must } from '../../src/base/assert.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { DnsAnswerer } from '../../src/dns/answerer.ts';
+import { type DnsAnswer, DnsAnswerer } from '../../src/dns/answerer.ts';
 import { dnsLimits, DnsServer } from '../../src/dns/dns-server.ts';
 import { GivenAnswers } from '../../src/dns/given-answers.ts';
 import { readQuery } from '../../src/dns/query.ts';
 import { parseNetwork } from '../../src/health/targets.ts';
 import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../src/state-machine/access-table.ts';
-import { caller, TrafficDouble } from '../kit/doubles/traffic-double.ts';
+import { caller, loneCluster, TrafficDouble } from '../kit/doubles/traffic-double.ts';
 
 type Reply = DecodedPacket & { readonly rcode: string; readonly bytes: number };
 const web = 'web.service.consul';
@@ -45,15 +44,15 @@ function setUp(instances = 0) {
     onChanged: nothing,
   });
   const given = new GivenAnswers(() => replica.state, replica.clock, 5_000);
-  const settings = { clusterName: 'dc1', domains: ['consul', 'cluster.local', 'Example.Internal.'], ttlSeconds: 5 };
-  const view = new ServiceView({ replica, access });
+  const settings = { domains: ['consul', 'cluster.local', 'Example.Internal.'], ttlSeconds: 5 };
+  const view = loneCluster(replica, access);
   const answerer = new DnsAnswerer({ ...settings, replica, view, given, random: new SeededRandom(1) });
   const add = (id: string, address: string, more: Parameters<TrafficDouble['register']>[1] = {}, port = 80): void =>
     double.register(id, { endpoints: [{ name: 'main', protocol: 'http', address, port }], ...more });
   for (let i = 0; i < instances; i++) add(`i${i}`, `10.0.${i >> 8}.${i & 0xff}`);
   const answer = (query: Buffer, isTcp = false): Buffer | undefined => {
     const read = readQuery(query);
-    return read && answerer.answer(read, { address: '127.0.0.1', isTcp }).bytes;
+    return read && (answerer.answer(read, { address: '127.0.0.1', isTcp }) as DnsAnswer).bytes;
   };
   const send = (query: Packet, isTcp = false): Reply => {
     const bytes = must(answer(encode(query), isTcp), 'answer');

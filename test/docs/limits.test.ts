@@ -139,7 +139,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['services with instances', count(growthBounds.servicesMax)],
   ['request ids remembered', count(stateMachineBounds.requestIdsMax)],
   ['drains', count(apiBounds.drainsMax)],
-  ['routes and TLS policies', count(apiBounds.policiesMax)],
+  ['routes, TLS policies, fallbacks and remotes', count(apiBounds.policiesMax)],
   ['keys of configuration', count(apiBounds.configKeysMax)],
   ['values that a `Txn` replaces or deletes', bytes(movedBytesMax)],
   ['versions of a key', count(stateMachineBounds.keyVersionsMax)],

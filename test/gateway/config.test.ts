@@ -29,13 +29,16 @@ describe('cluster-configs/gateway.yaml', () => {
     const wrong = lines.filter(([, shown = '', name, value = '']) => {
       return name !== 'anonymous' && JSON.stringify(parse(shown)) !== JSON.stringify(parse(value));
     });
-    expect(lines).toHaveLength(15);
+    expect(lines).toHaveLength(16);
     expect(wrong.map(([line]) => line)).toEqual([]);
   });
 
-  it('shows a caller with all its keys', () => {
-    const withCaller = sample.replace('callers: {}', 'callers:').replaceAll(/^#( {2}.*)$/gm, '$1');
+  it('shows a caller and a remote with all their keys', () => {
+    const withCaller = sample.replaceAll(/^(callers|remotes): \{\}/gm, '$1:').replaceAll(/^#( {2}.*)$/gm, '$1');
     expect(configOf(withCaller).callers).toEqual({ shop: { tokenFile: '/srv/shop.token', callsPerSecond: 500 } });
+    expect(configOf(withCaller).remotes).toEqual({
+      us: { tokenFile: '/srv/us-gateway.token', ca: '/srv/us-gateway-ca.crt' },
+    });
   });
 });
 

@@ -93,7 +93,7 @@ it('the next leader finishes the removal of a route, and then forgets it', async
     });
     await cluster.outcome(cluster.execute(cluster.running, { kind: 'change-table', table: policyTableName, command }));
   };
-  const state = () => cluster.member(cluster.running).replica.state;
+  const state = () => must(cluster.member(cluster.running).replica, 'replica').state;
   const isMarked = (): boolean => storedRouteOf(must(state().view('default', 'web', 'one'), 'one')) !== undefined;
   await route([{ version: 'v2', percent: 10 }]);
   await cluster.until('the mark of the route', () => isMarked() || undefined, 12_000);

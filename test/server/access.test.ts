@@ -155,7 +155,7 @@ describe('each method', () => {
     none: new Set([...open, 'RevokeLease', 'KeepAlive', 'RenewLease', 'GetLease']),
     other: new Set(
       `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session
-       ListServices ListNamespaces Status ListMembers`.split(/\s+/),
+       ListServices ListNamespaces ListRemotes Status ListMembers`.split(/\s+/),
     ),
     keys: new Set([
       ...open,

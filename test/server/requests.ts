@@ -28,6 +28,8 @@ export const requests: Readonly<Record<GuardedMethod, Uint8Array>> = {
   Undrain: v1.UndrainRequest.encode({ service: 'web', selector: { id: 'gone' } }).finish(),
   SetPolicy: v1.SetPolicyRequest.encode({ service: 'web', route: {} }).finish(),
   ListPolicies: v1.ListPoliciesRequest.encode({ service: 'web' }).finish(),
+  SetRemote: v1.SetRemoteRequest.encode({ name: 'gone' }).finish(),
+  ListRemotes: v1.ListRemotesRequest.encode({}).finish(),
   ListWatchers: v1.ListWatchersRequest.encode({ service: 'web' }).finish(),
   ReportHealth: v1.ReportHealthRequest.encode({ key: { ...key, id: 'gone' } }).finish(),
   Status: v1.StatusRequest.encode({}).finish(),

@@ -20,6 +20,13 @@ it('golden files of policies, which feature level 8 brought', () => {
       ...web,
       policy: { kind: 'route', shares: [{ version: 'v2', percent: 10 }], reviewAfterMs: 1_000 },
     },
+    remote: {
+      kind: 'set',
+      namespace: '',
+      service: 'eu',
+      policy: { kind: 'remote', servers: ['a:1', 'b:1'], ca: 'PEM', gateway: 'g:2' },
+    },
+    fallback: { kind: 'set', ...web, policy: { kind: 'fallback', clusters: ['eu', 'us'], atLeast: 5 } },
     // The route is in force, so it stays.
     forget: { kind: 'forget-route', ...web },
   };
@@ -33,7 +40,11 @@ it('golden files of policies, which feature level 8 brought', () => {
   const records = [...driver.flush()].toSorted(([a], [b]) => (a < b ? -1 : 1));
   const { state, stateHash } = reload(golden('state-policies-v8.hex', new Map(records)), driver.state.position);
   expect(stateHash).toBe(driver.state.stateHash());
-  expect(policyHistory(state.table('policies'), web).map(({ policy }) => policy.kind)).toEqual(['route', 'tls']);
+  expect(policyHistory(state.table('policies'), web).map(({ policy }) => policy.kind)).toEqual([
+    'fallback',
+    'route',
+    'tls',
+  ]);
   expect(['v1', 'v2'].map((id) => routeMarkOf(must(state.view('default', 'web', id), id)))).toEqual([
     { percent: 90, named: false },
     { percent: 10, named: true },

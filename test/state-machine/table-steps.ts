@@ -171,9 +171,22 @@ const policies: fc.Arbitrary<PolicyCommand> = fc.oneof(
         certificate: fc.constant(''),
         names: fc.array(fc.constant('web'), { maxLength: 4 }),
       }),
+      fc.record({
+        kind: fc.constant('fallback' as const),
+        clusters: fc.subarray(['eu', 'us']),
+        atLeast: fc.constantFrom(1, 100_000),
+      }),
     ),
   }),
   fc.record({ kind: fc.constant('forget-route' as const), ...service }),
+  fc.subarray(['a:1', 'b:1']).map(
+    (servers): PolicyCommand => ({
+      kind: 'set',
+      namespace: '',
+      service: 'eu',
+      policy: { kind: 'remote', servers, ca: '', gateway: '' },
+    }),
+  ),
 );
 
 const rule: fc.Arbitrary<Rule> = fc.record({

@@ -56,6 +56,7 @@ describe('MemberMetrics', () => {
       configSize: () => ({ followed: 7, bytes: 700 }),
       stateBytes: () => 1_234,
       overdueRoutes: () => 2,
+      remotes: () => ({ troubled: 1, active: 0 }),
       watchCounts: () => ({
         streams: 1,
         watches: 4,
@@ -108,6 +109,7 @@ describe('MemberMetrics', () => {
       configSize: () => ({ followed: 7, bytes: 700 }),
       stateBytes: () => 1_234,
       overdueRoutes: () => 2,
+      remotes: () => ({ troubled: 1, active: 0 }),
       watchCounts: () => ({
         streams: 0,
         watches: 0,

@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { RollcallClient } from '../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../kit/processes/process-cluster.ts';
 import { root } from '../kit/project/project.ts';
+import { startPlace } from '../remote/places.ts';
 
 const program = (process.env['PATH'] ?? '')
   .split(delimiter)
@@ -94,6 +95,22 @@ describe('the page', () => {
     expect(await page.getByRole('list', { name: 'Services' }).getByRole('link').first().textContent()).toContain('web');
     await post('traffic/undrain', { service: 'web', selector: { id: 'web-2' } });
     await expectText('All instances of 2 services can be called.');
+  });
+
+  it('switches to another cluster, and shows a fallback that is active', async () => {
+    const eu = await startPlace('eu');
+    onTestFinished(() => eu.stop());
+    await eu.put('pay', 8_080);
+    await post('traffic/set-remote', { name: 'eu', servers: [eu.address] });
+    await post('traffic/set-policy', { service: 'pay', fallback: { clusters: ['eu'] } });
+    await page.reload();
+    await expectText('eu gets 100% of the calls');
+    await page.getByLabel('Cluster', { exact: true }).selectOption('eu');
+    await expectText('It answers, and knows this cluster as anonymous.');
+    await page.getByRole('link', { name: 'pay' }).click();
+    await expectText('127.0.0.1:8080');
+    await post('traffic/set-policy', { service: 'pay', fallback: {} });
+    await post('traffic/set-remote', { name: 'eu' });
   });
 
   it('drains an instance and undoes it, by keyboard', async () => {

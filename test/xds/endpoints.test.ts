@@ -25,7 +25,7 @@ function sent(zone: string, ...given: readonly Partial<Candidate>[]): readonly s
   const usable = usableInstances(set, ({ id }) => leftOut.push(`without ${id}`));
   const type = envoyType('envoy.config.endpoint.v3.ClusterLoadAssignment');
   const { endpoints = [] }: XdsResource = type.toObject(
-    type.decode(assignmentOf(usable, all, { isEnvoy: true, zone })),
+    type.decode(assignmentOf(usable, set, { isEnvoy: true, zone })),
   );
   const localities = endpoints.map(({ lbEndpoints, loadBalancingWeight: { value }, priority = 0 }) => {
     const ports = lbEndpoints.map(({ endpoint }) => endpoint.address.socketAddress.portValue);

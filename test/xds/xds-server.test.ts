@@ -2,7 +2,6 @@
 import { EventEmitter } from 'node:events';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ServiceView } from '../../src/api/service-view.ts';
 import { Access } from '../../src/auth/access.ts';
 import { must } from '../../src/base/assert.ts';
 import { RollcallError } from '../../src/base/errors.ts';
@@ -15,6 +14,7 @@ import { parseNode } from '../../src/xds/node.ts';
 import { XdsServer } from '../../src/xds/xds-server.ts';
 import { RecordingObserver } from '../kit/doubles/grpc-harness.ts';
 import { ReplicaDouble } from '../kit/doubles/replica-double.ts';
+import { loneCluster } from '../kit/doubles/traffic-double.ts';
 import { answerOf, requestBytes, type XdsAnswer } from '../kit/doubles/xds-client.ts';
 
 class Call extends EventEmitter {
@@ -55,7 +55,7 @@ function setUp() {
     onFatal,
     disconnect: (origin: string) => disconnected.push(origin),
   };
-  const server = new XdsServer({ replica, view: new ServiceView({ replica }), access, observer: undefined }, context);
+  const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined }, context);
   const [service] = server.services;
   if (service?.permissions !== 'anybody') access.permit(service?.permissions ?? {});
   const open = (resourceNames: readonly string[], versionInfo = ''): Call => {

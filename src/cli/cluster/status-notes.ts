@@ -1,30 +1,50 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
+import type { TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
+import { fallbackLines, remoteTroubles } from '../output/remote-text.ts';
 import { isOverdue, reviewText } from '../output/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
 
 /** Something that an operator should look at, though the cluster is well. */
 export type Note = JsonFields<'rollcall.status.v1'>['notes'][number];
 
-/** Finds none if the members are too old for the question, or refuse it. */
+/** Finds none if the members are too old for the questions, or refuse them. */
 export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs: number): Promise<Note[]> {
   try {
     const { policies } = await client.listPolicies({ consistency: 'stale', signal });
-    return policies
-      .filter((policy) => isOverdue(policy, nowMs))
-      .map((policy) => {
-        const { namespace, service } = policy;
-        const command = `rollcall route ${service}${namespace === 'default' ? '' : ` --namespace ${namespace}`}`;
+    const { active, header, remotes } = await client.listRemotes({ signal });
+    const overdue = policies.filter((policy) => isOverdue(policy, nowMs));
+    return [
+      ...overdue.map((policy): Note => {
         const message = `the route of ${serviceText(policy)} is ${reviewText(policy, nowMs)}, and still in force`;
         return {
           kind: 'route-overdue',
           message,
-          next: `look at it with \`${command}\`; then set it again, or remove it`,
+          next: `see ${commandFor('route', policy)}; set it again, or remove it`,
         };
-      });
+      }),
+      ...remotes.flatMap((remote) =>
+        remoteTroubles(remote, nowMs).map((trouble): Note => {
+          const next = 'this cluster works on; see "When something is lost" in docs/operating/several-clusters.md';
+          return {
+            kind: 'remote',
+            message: `cluster ${remote.name}, as member ${header.member} sees it: ${trouble}`,
+            next,
+          };
+        }),
+      ),
+      ...active.map((report): Note => {
+        const message = `calls to ${serviceText(report)} leave this cluster: ${fallbackLines(report)[0]}`;
+        return { kind: 'fallback-active', message, next: `see why: ${commandFor('explain', report)}` };
+      }),
+    ];
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return [];
   }
+}
+
+function commandFor(word: string, { namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>): string {
+  return `\`rollcall ${word} ${service}${namespace === 'default' ? '' : ` --namespace ${namespace}`}\``;
 }

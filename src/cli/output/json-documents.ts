@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { configDocuments } from './json-config.ts';
 import { lockDocuments } from './json-locks.ts';
-import { policyDocuments } from './json-policies.ts';
+import { clusterPlace, policyDocuments } from './json-policies.ts';
 import { snapshotDocuments } from './json-snapshots.ts';
 import { statusDocuments } from './json-status.ts';
 import { syncDocuments } from './json-sync.ts';
@@ -22,6 +22,7 @@ import {
   instanceReport,
   known,
   selector,
+  fallbackReport,
   freshness,
   watcher,
   written,
@@ -279,6 +280,7 @@ export const jsonDocuments = {
     endpoints: list(
       part('resolved-endpoint', {
         id: text('id of the instance'),
+        cluster: text('absent: this one; otherwise `id` and `zone` begin with it').optional(),
         address: text('IP address without brackets, or host name'),
         port: count('1 to 65,535'),
         protocol: text('`grpc`, `http`, ...'),
@@ -292,6 +294,7 @@ export const jsonDocuments = {
     degraded: flag('no instance is callable: these are the ones that only a failing check keeps out'),
     registered: count('instances that match the request'),
     callable: count('how many of them can be called'),
+    place: clusterPlace.describe('with `--cluster`').optional(),
   }),
   'rollcall.explain.v1': document('rollcall.explain.v1', {
     namespace: text('as asked for'),
@@ -301,6 +304,7 @@ export const jsonDocuments = {
     degraded: flag('no instance is callable, and callers get those that only a failing check keeps out'),
     instances: list(instanceReport, 'in byte order of their ids'),
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),
+    fallback: fallbackReport.describe('where its calls go; absent: it has no fallback').optional(),
   }),
   'rollcall.drain.v1': document('rollcall.drain.v1', {
     namespace: text('as asked for'),

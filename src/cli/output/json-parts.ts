@@ -77,6 +77,23 @@ export const watcher = part('watcher', {
   obeysRoutes: flag('it has said that it obeys routes'),
 });
 
+export const fallbackReport = part('fallback-report', {
+  namespace: text('of the service'),
+  service: text('whose calls it is about'),
+  atLeast: count('so many instances the fallback wants'),
+  callable: count('instances that can be called here'),
+  places: list(
+    part('fallback-place', {
+      cluster: text('its name'),
+      percent: count('of the calls that go there directly, rounded up'),
+      callable: count('instances that can be called there'),
+      problem: text('for people; empty: there is none'),
+      hasGateway: flag('only calls through the own gateway go there'),
+    }),
+    'the other clusters, in their order',
+  ),
+});
+
 const routeMark = part('route-mark', {
   percent: count('of all calls: for its version if that is named, else for all unnamed versions together'),
   named: flag('the route names its version'),

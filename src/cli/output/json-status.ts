@@ -27,7 +27,7 @@ const problem = part('problem', {
 });
 
 const note = part('note', {
-  kind: z.enum(['route-overdue']).describe('what it is about'),
+  kind: z.enum(['route-overdue', 'remote', 'fallback-active']).describe('what it is about'),
   message: text('for people'),
   next: text('what to do about it'),
 });

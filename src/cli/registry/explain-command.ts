@@ -10,6 +10,7 @@ import { coveredText, drainText, isPortless, selectorOption, stateText } from '.
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
+import { fallbackLines } from '../output/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
 
 const examples = `
@@ -68,6 +69,7 @@ async function show(
     ...(isUnknown ? [] : [printable(summaryOf(service, explained))]),
     ...(instances.length === 0 ? [] : tableOf(instances, nowMs)),
     ...drainLines(output, service, explained, nowMs).map(printable),
+    ...(facts.fallback === undefined ? [] : fallbackLines(facts.fallback).map(printable)),
   ]);
 }
 

@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import type { Command } from 'commander';
+import { formatAge } from '../../base/duration.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Instance, Resolved, ResolvedEndpoint } from '../../client/types.ts';
@@ -24,6 +25,7 @@ interface ResolveFlags extends ConsistencyFlags, ContentFlags {
   readonly zone?: string;
   readonly limit?: number;
   readonly caller?: string;
+  readonly cluster?: string;
 }
 
 export function addResolveCommand(program: Command, io: CliIo): void {
@@ -36,6 +38,7 @@ export function addResolveCommand(program: Command, io: CliIo): void {
     )
     .option('--endpoint <name>', 'only endpoints with this name')
     .option('--protocol <name>', 'only endpoints with this protocol')
+    .option('--cluster <name>', 'in this other cluster; default: here, and by the fallback')
     .option('--zone <name>', 'your own zone: its instances come first')
     .option('--limit <number>', 'at most so many instances', (text) => parseInteger(text, 1))
     .option('--caller <text>', 'who you are: the same caller gets the same order');
@@ -49,10 +52,11 @@ export function addResolveCommand(program: Command, io: CliIo): void {
 
 async function show(client: RollcallClient, context: CliContext, service: string, flags: ResolveFlags): Promise<void> {
   const { namespace, output } = context;
-  const { caller, endpoint, limit, protocol, zone } = flags;
+  const { caller, cluster, endpoint, limit, protocol, zone } = flags;
   const answer = await client.resolve(service, {
     ...readOptions(context, flags),
     caller,
+    cluster,
     endpoint,
     limit,
     protocol,
@@ -65,6 +69,12 @@ async function show(client: RollcallClient, context: CliContext, service: string
   } else {
     await output.lines(found.endpoints.map(hostPort));
   }
+  const { place } = found;
+  if (place?.stale) output.message(`${place.cluster} does not answer: this is ${formatAge(header.ageMs)} old`);
+  if (place !== undefined && found.endpoints.length === 0) throw nothingThere(service, answer, place);
+  const abroad = new Set(found.endpoints.flatMap((each) => each.cluster ?? []));
+  if (place === undefined && abroad.size > 0)
+    output.message(`by the fallback, it has instances of ${[...abroad].join(' and ')}`);
   if (found.endpoints.length === 0) throw await nothingToCall(client, context, service, answer, flags);
   if (found.degraded) {
     const which = found.callable === 0 ? 'all instances' : 'the versions with most of the calls';
@@ -74,6 +84,23 @@ async function show(client: RollcallClient, context: CliContext, service: string
 
 function hostPort({ address, port }: ResolvedEndpoint): string {
   return `${isIPv6(address) ? `[${address}]` : address}:${port}`;
+}
+
+function nothingThere(
+  service: string,
+  { callable, registered }: Resolved,
+  { cluster, gateway }: NonNullable<Resolved['place']>,
+): CliError {
+  const facts = { reason: 'NOT_CALLABLE', field: 'service' } as const;
+  const counts = `${callable} of ${registered} instances of ${service} can be called in ${cluster}`;
+  if (gateway === '')
+    return new CliError(exitCodes.notFound, counts, `ask a member there why: \`rollcall explain ${service}\``, facts);
+  return new CliError(
+    exitCodes.notFound,
+    `${counts}, but only through ${gateway}`,
+    'call through the gateway of this cluster',
+    facts,
+  );
 }
 
 async function nothingToCall(

@@ -4,7 +4,7 @@ import { SystemClock } from '../../base/system-clock.ts';
 import type { AnswerCallback, ByteStream, Channel, Connect, RunningCall } from './channel.ts';
 import type { ClientOptions } from '../client-options.ts';
 import { type ClientTls, TlsCredentials, tlsFrom } from './client-tls.ts';
-import { checkTokenIsSafe, type ClientToken, tokenFrom } from './client-token.ts';
+import { checkTokenIsSafe, ClientToken, tokenFrom } from './client-token.ts';
 import { HeldSockets, heldTarget } from './held-sockets.ts';
 import { clientLimits } from '../limits.ts';
 
@@ -44,6 +44,13 @@ export function grpcChannels(
     checkTokenIsSafe(address, tls);
     return withToken(grpcChannel(address, tls), token);
   };
+}
+
+/** A channel with these credentials, and none of the environment. Throws ClientError as `grpcChannels` does. */
+export function channelWith(address: string, tls: ClientTls | undefined, tokenFile: string | undefined): Channel {
+  if (tokenFile === undefined) return grpcChannel(address, tls);
+  checkTokenIsSafe(address, tls);
+  return withToken(grpcChannel(address, tls), ClientToken.ofFile('remoteTokens', tokenFile));
 }
 
 /** A channel that can send an `authorization` with each call and stream. */

@@ -21,6 +21,8 @@ export const methods = {
   undrain: '/rollcall.v1.Traffic/Undrain',
   setPolicy: '/rollcall.v1.Traffic/SetPolicy',
   listPolicies: '/rollcall.v1.Traffic/ListPolicies',
+  setRemote: '/rollcall.v1.Traffic/SetRemote',
+  listRemotes: '/rollcall.v1.Traffic/ListRemotes',
   listWatchers: '/rollcall.v1.Traffic/ListWatchers',
   reportHealth: '/rollcall.v1.Traffic/ReportHealth',
   getConfig: '/rollcall.v1.Config/Get',

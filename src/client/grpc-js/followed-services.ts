@@ -124,7 +124,7 @@ export class FollowedService implements Chooser {
 
   #look(): void {
     this.#patience.cancel();
-    const { endpoints, isRouted } = this.#resolver;
+    const { isRouted, reachable: endpoints } = this.#resolver;
     this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.#resolver.noInstance().message : '' });
   }
 

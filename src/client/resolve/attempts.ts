@@ -1,25 +1,31 @@
 import { retryBounds, type RetryBudget } from '../../balance/retries.ts';
-import type { PickedEndpoint } from './resolver-types.ts';
+import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
+import { gatewayProtocol } from './fallback-places.ts';
+import type { PickedEndpoint, PickOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
+
+/** What a call needs of a resolver. */
+export type Picking = Pick<ServiceResolver, 'endpoints' | 'pick'> & Partial<Pick<ServiceResolver, 'reachable'>>;
 
 /** The instances that one call tries, one after the other. */
 export class Attempts {
-  readonly #resolver: Pick<ServiceResolver, 'endpoints' | 'pick'>;
+  readonly #resolver: Picking;
   readonly #budget: RetryBudget;
-  readonly #key: string | undefined;
+  readonly #wish: Omit<PickOptions, 'except'>;
   readonly #tried = new Set<string>();
+  #last: PickedEndpoint | undefined;
 
-  /** @param key As PickOptions. */
-  constructor(resolver: Pick<ServiceResolver, 'endpoints' | 'pick'>, budget: RetryBudget, key?: string) {
+  constructor(resolver: Picking, budget: RetryBudget, wish: Omit<PickOptions, 'except'> = {}) {
     this.#resolver = resolver;
     this.#budget = budget;
-    this.#key = key;
+    this.#wish = wish;
     budget.called();
   }
 
   /** An instance that was not tried yet, if there is one. */
   next(): PickedEndpoint {
-    const server = this.#resolver.pick({ key: this.#key, except: this.#tried });
+    const server = this.#resolver.pick({ key: this.#wish.key, reach: this.#wish.reach, except: this.#except() });
+    this.#last = server;
     this.#tried.add(server.id);
     return server;
   }
@@ -27,11 +33,29 @@ export class Attempts {
   /** Whether there is another instance, and a retry for it in the budget, which then pays for it. */
   takeRetry(): boolean {
     const isLeft = this.#tried.size < retryBounds.attemptsMax;
-    return isLeft && this.#resolver.endpoints.some(({ id }) => !this.#tried.has(id)) && this.#budget.take();
+    // A cut line fails the calls of seconds at once. They go to another cluster, so they start no storm.
+    return isLeft && this.#untried().length > 0 && (this.#last?.cut?.aborted === true || this.#budget.take());
   }
 
   /** The instance has not seen the call, and may be tried again. */
   forget({ id }: PickedEndpoint): void {
     this.#tried.delete(id);
+  }
+
+  #untried(): ResolvedEndpoint[] {
+    const { endpoints, reachable = endpoints } = this.#resolver;
+    const { reach } = this.#wish;
+    const isReached = ({ cluster, protocol }: ResolvedEndpoint): boolean =>
+      reach === 'own' ? cluster === undefined : protocol !== gatewayProtocol || reach === 'gateways';
+    return reachable.filter((each) => isReached(each) && !this.#tried.has(each.id));
+  }
+
+  /** After a failure in another cluster, the line to it may be cut: its other instances then come last. */
+  #except(): ReadonlySet<string> {
+    const failed = this.#last?.cluster;
+    if (failed === undefined) return this.#tried;
+    const untried = this.#untried();
+    const beside = untried.filter(({ cluster }) => cluster === failed);
+    return beside.length === untried.length ? this.#tried : new Set([...this.#tried, ...beside.map(({ id }) => id)]);
   }
 }

@@ -2,6 +2,7 @@ import type { Target } from '../../balance/balancer.ts';
 import type { TargetPart } from '../../balance/routed-balancer.ts';
 import { type CallableSet, type Choosable, chooseFrom, subsetWeights } from '../../base/choose-instances.ts';
 import { routeParts } from '../../base/route-parts.ts';
+import { gatewayProtocol } from './fallback-places.ts';
 
 /** An instance as the balancer sees it. */
 export interface Called<Instance> extends Target {
@@ -21,13 +22,13 @@ export interface CallerWish {
  *
  * @param all Also those that cannot be called.
  */
-export function calledParts<Instance extends Choosable & { readonly incarnation: number }>(
+export function calledParts<Instance extends Choosable & { readonly incarnation: number; readonly protocol: string }>(
   set: CallableSet<Instance>,
   all: readonly Instance[],
   { limit, seed, zone }: CallerWish,
 ): TargetPart<Called<Instance>>[] {
   const near = limit === undefined && zone !== '' ? routeParts(all.filter((each) => each.zone === zone)) : [];
-  return set.parts.map(({ instances, share, version }) => {
+  return set.parts.map(({ cluster, instances, share, version }) => {
     const countMax = Math.max(1, Math.floor(((limit ?? 0) * instances.length) / Math.max(1, set.instances.length)));
     const chosen = limit === undefined ? instances : chooseFrom(instances, { zone, seed, countMax });
     // The choice prefers the caller's zone, so the subset stands for that zone if it has no other instances.
@@ -38,6 +39,7 @@ export function calledParts<Instance extends Choosable & { readonly incarnation:
       return { id, incarnation, zone: own, weight: weightOf(instance), instance };
     });
     const nearRegistered = near.find((part) => part.version === version)?.instances.length ?? 0;
-    return { name: version, share, targets, nearRegistered };
+    const isGateway = instances[0]?.protocol === gatewayProtocol;
+    return { name: `${cluster ?? ''}/${version}`, cluster, isGateway, share, targets, nearRegistered };
   });
 }

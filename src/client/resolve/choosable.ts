@@ -1,6 +1,7 @@
 import { type Choosable, copyLasting, idHashOf } from '../../base/choose-instances.ts';
 import { originOf } from '../../base/copy-marks.ts';
-import type { Endpoint, Instance } from '../types.ts';
+import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
+import type { ResolverOptions } from './resolver-types.ts';
 
 /** As rollcall.v1.InstanceStatus numbers them; each other status means that nobody should call the instance. */
 const status = { up: 2, other: 0xff };
@@ -28,4 +29,42 @@ export function choosableOf(
     idHash: idHashOf(id),
     lasting: originOf(metadata) !== undefined ? copyLasting : consul === undefined ? undefined : incarnation,
   };
+}
+
+/** An instance with the endpoint that callers want. */
+export interface Candidate extends Omit<Choosable, 'address' | 'port' | 'version'>, ResolvedEndpoint {
+  readonly incarnation: number;
+  readonly instance: Instance;
+}
+
+/** Undefined if the instance has no such endpoint. */
+export function candidateOf(
+  instance: Instance,
+  { endpoint = '', prefer = [], protocol = '' }: Pick<ResolverOptions, 'endpoint' | 'prefer' | 'protocol'>,
+): Candidate | undefined {
+  const suitable = instance.endpoints.filter(
+    ({ name, port, protocol: spoken }) =>
+      port !== 0 && (endpoint === '' || name === endpoint) && (protocol === '' || spoken === protocol),
+  );
+  const wanted = prefer.find((name) => suitable.some((each) => each.protocol === name));
+  const found = suitable.find((each) => wanted === undefined || each.protocol === wanted);
+  if (found === undefined) return undefined;
+  const { elsewhere, id, incarnation, version, zone } = instance;
+  const cluster = elsewhere?.cluster;
+  return {
+    ...choosableOf(instance, found),
+    name: found.name,
+    protocol: found.protocol,
+    version,
+    incarnation,
+    instance,
+    // `web-1` and zone `a` exist in every cluster.
+    ...(cluster !== undefined && { cluster, id: `${cluster}/${id}`, zone: `${cluster}/${zone}` }),
+  };
+}
+
+export function endpointOf(candidate: Candidate): ResolvedEndpoint {
+  const { address, cluster, id, name, port, protocol, version, weight, zone } = candidate;
+  const endpoint = { id, address, port, protocol, name, weight, zone, version };
+  return cluster === undefined ? endpoint : { ...endpoint, cluster };
 }

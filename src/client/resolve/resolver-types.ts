@@ -6,12 +6,17 @@ import type { ClientError } from '../client-error.ts';
 export interface ResolverOptions
   extends Pick<
     ResolveOptions,
-    'namespace' | 'endpoint' | 'protocol' | 'filter' | 'zone' | 'limit' | 'caller' | 'signal'
+    'namespace' | 'endpoint' | 'protocol' | 'filter' | 'zone' | 'limit' | 'caller' | 'cluster' | 'signal'
   > {
   /**
    * Protocols in the order in which you prefer them. An instance with none of them is called at its first endpoint.
    */
   readonly prefer?: readonly string[] | undefined;
+  /**
+   * The caller is a gateway, and can call those of other clusters.
+   * @internal
+   */
+  readonly viaGateways?: boolean | undefined;
   /** Default `weighted-round-robin`. */
   readonly policy?: Policy | undefined;
   /** How long the share of a new instance grows, ms; default 10,000. 0: it gets its full share at once. */
@@ -37,4 +42,6 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    * because the instance could not be reached or could not answer, say so, and it is avoided for a while.
    */
   readonly done: (outcome?: Outcome) => void;
+  /** For an instance of a fallback: aborted when its cluster stops answering. The call would then hang. */
+  readonly cut?: AbortSignal;
 }

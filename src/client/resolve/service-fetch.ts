@@ -2,18 +2,17 @@ import { isErrored } from 'node:stream';
 import type { Agent } from 'undici';
 import { isIdempotent, isUnavailable, RetryBudget } from '../../balance/retries.ts';
 import { SystemClock } from '../../base/system-clock.ts';
-import { Attempts } from './attempts.ts';
+import { Attempts, type Picking } from './attempts.ts';
 import { ClientError } from '../client-error.ts';
 import { forgivingAgent } from './forgiving-socket.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
-import type { ServiceResolver } from './service-resolver.ts';
 
 /** Calls one service over HTTP. A call that failed goes to another instance if that can do no harm. */
 export class ServiceFetch {
-  readonly #resolver: Pick<ServiceResolver, 'endpoints' | 'pick'>;
+  readonly #resolver: Picking;
   readonly #budget = new RetryBudget();
 
-  constructor(resolver: Pick<ServiceResolver, 'endpoints' | 'pick'>) {
+  constructor(resolver: Picking) {
     this.#resolver = resolver;
   }
 
@@ -21,7 +20,7 @@ export class ServiceFetch {
     if (typeof path !== 'string' || !path.startsWith('/')) throw ClientError.invalidField('path', 'must begin with /');
     const request = { dispatcher: await connections(), ...init } as RequestInit;
     request.signal?.throwIfAborted();
-    const attempts = new Attempts(this.#resolver, this.#budget, key);
+    const attempts = new Attempts(this.#resolver, this.#budget, { key });
     for (;;) {
       const attempt = await attemptAt(attempts.next(), path, request);
       const { error, response } = attempt;
@@ -47,15 +46,24 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
   const { address, done, port, protocol } = server;
   const host = address.includes(':') ? `[${address}]` : address;
   const scheme = protocol === 'https' ? 'https' : 'http';
+  // Only until the answer begins: `cut` lives long, and must not keep every call.
+  const line = server.cut && new AbortController();
+  const onCut = (): void => line?.abort(server.cut?.reason);
+  server.cut?.addEventListener('abort', onCut);
+  const signals = [line?.signal ?? [], request.signal ?? []].flat();
   let attempt: Attempt;
   try {
-    const response = await fetch(`${scheme}://${host}:${port}${path}`, request);
+    const response = await fetch(
+      `${scheme}://${host}:${port}${path}`,
+      line ? { ...request, signal: AbortSignal.any(signals) } : request,
+    );
     attempt = { response, failed: isUnavailable(response.status) };
   } catch (error) {
     attempt = isPortBlocked(error)
       ? { error: new TypeError(blockedText(server), { cause: error }), failed: true }
-      : { error, failed: isOfInstance(error, request) };
+      : { error, failed: line?.signal.aborted === true || isOfInstance(error, request) };
   }
+  server.cut?.removeEventListener('abort', onCut);
   done({ failed: attempt.failed });
   return attempt;
 }

@@ -1,7 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import type { Outcome } from '../../balance/balancer.ts';
 import { RoutedBalancer } from '../../balance/routed-balancer.ts';
-import { callableSet, type Choosable } from '../../base/choose-instances.ts';
+import { callableSet } from '../../base/choose-instances.ts';
+import { calledNow } from '../../base/fallback.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { checkArguments } from '../arguments.ts';
@@ -9,7 +10,9 @@ import { ClientError } from '../client-error.ts';
 import { checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import { type Called, calledParts } from './called-parts.ts';
-import { choosableOf } from './choosable.ts';
+import { type Candidate, candidateOf, endpointOf } from './choosable.ts';
+import { gatewayProtocol, placesOf } from './fallback-places.ts';
+import { FallbackWatch } from './fallback-watch.ts';
 import type { FetchOptions, PickedEndpoint, PickOptions, ResolverOptions } from './resolver-types.ts';
 import { ServiceFetch } from './service-fetch.ts';
 import type { Instance, ResolvedEndpoint, SetChange, WatchedSetOptions } from '../types.ts';
@@ -20,12 +23,6 @@ export interface ResolverParts {
   readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
   readonly clock: Clock;
   readonly random: Random;
-}
-
-/** An instance with the endpoint that callers want. */
-interface Candidate extends Omit<Choosable, 'address' | 'port' | 'version'>, ResolvedEndpoint {
-  readonly incarnation: number;
-  readonly instance: Instance;
 }
 
 const rollRange = 2 ** 32;
@@ -39,6 +36,7 @@ export class ServiceResolver {
   readonly #options: ResolverOptions;
   readonly #parts: ResolverParts;
   readonly #balancer: RoutedBalancer<Called<Candidate>>;
+  readonly #fallback: FallbackWatch;
   readonly #fetch = new ServiceFetch(this);
   /** Those with a suitable endpoint, callable or not, by their ids. */
   readonly #candidates = new Map<string, Candidate>();
@@ -53,6 +51,7 @@ export class ServiceResolver {
   #retryTimer: Timer | undefined;
   #failure: ClientError | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
+  #reachable: readonly ResolvedEndpoint[] = [];
   #degraded = false;
   #isRouted = false;
   #closed = false;
@@ -75,6 +74,7 @@ export class ServiceResolver {
     const roll = (): number => random.below('pick', rollRange) / rollRange;
     this.#caller = caller ?? `${roll()}`;
     this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs }, roll);
+    this.#fallback = new FallbackWatch({ ...parts, service, options, onChange: () => this.#tell() });
     this.#ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
@@ -107,7 +107,8 @@ export class ServiceResolver {
       if (isOpen) this.ended(id, outcome);
       isOpen = false;
     };
-    return { ...picked, done };
+    const cut = picked.cluster === undefined ? undefined : this.#fallback.cutOf(picked.cluster);
+    return cut === undefined ? { ...picked, done } : { ...picked, done, cut };
   }
 
   /**
@@ -143,6 +144,14 @@ export class ServiceResolver {
     return this.#endpoints;
   }
 
+  /**
+   * The same, with those elsewhere that get only calls that have failed here, and with gateways.
+   * @internal
+   */
+  get reachable(): readonly ResolvedEndpoint[] {
+    return this.#reachable;
+  }
+
   /** How many of them get no calls now, because calls to them have failed. */
   get avoided(): number {
     return this.#balancer.avoided(this.#parts.clock.monotonicMs());
@@ -171,7 +180,7 @@ export class ServiceResolver {
 
   /** Maximum age of what is known, ms; grows while the cluster cannot be reached. Undefined: nothing is known yet. */
   get ageMs(): number | undefined {
-    return this.#set?.ageMs;
+    return this.#isWaiting() ? undefined : this.#set?.ageMs;
   }
 
   get revision(): number {
@@ -186,7 +195,9 @@ export class ServiceResolver {
     const { service } = this;
     const cause = this.#failure;
     const unknown = `the instances of ${service} are not known: ${cause?.message ?? 'await ready() first'}`;
-    const none = `no instance of ${service} can be called; \`rollcall explain ${service}\` says why`;
+    const { cluster } = this.#options;
+    const command = cluster ? `resolve ${service} --cluster ${cluster}` : `explain ${service}`;
+    const none = `no instance of ${service} can be called; \`rollcall ${command}\` says why`;
     return new ClientError('UNAVAILABLE', 'NOT_CALLABLE', this.#set === undefined ? unknown : none, { cause });
   }
 
@@ -195,17 +206,19 @@ export class ServiceResolver {
     this.#closed = true;
     this.#options.signal?.removeEventListener('abort', this.#close);
     this.#retryTimer?.cancel();
+    this.#fallback.close();
     this.#set?.close();
     this.#opened?.close();
   }
 
   #watch(): void {
-    const { filter, namespace } = this.#options;
+    const { cluster, filter, namespace } = this.#options;
     const set = this.#parts.watchSet({
       service: this.service,
       namespace,
       filter,
       obeysRoutes: true,
+      ...(cluster ? { cluster } : { onFallbacks: () => this.#fallback.begin() }),
       onChange: (changes) => this.#changed(set, changes),
       onFailed: (error) => this.#failed(error),
       onInterrupted: (error) => {
@@ -233,8 +246,19 @@ export class ServiceResolver {
         else this.#candidates.delete(change.before.id);
       }
     }
-    this.#update();
     this.#failure = undefined;
+    this.#tell();
+  }
+
+  /** There is nothing to call here, and the fallback has not said yet what there is elsewhere. */
+  #isWaiting(): boolean {
+    return this.#settle !== undefined && this.#fallback.isPending && this.#reachable.length === 0;
+  }
+
+  #tell(): void {
+    if (this.#set === undefined) return;
+    this.#update();
+    if (this.#isWaiting()) return;
     this.#settle?.resolve();
     this.#settle = undefined;
     this.#options.onChange?.();
@@ -249,11 +273,23 @@ export class ServiceResolver {
   #update(): void {
     const { limit, zone = '' } = this.#options;
     const all = [...this.#candidates.values()];
-    const set = callableSet(all);
+    const [there] = this.#options.cluster
+      ? placesOf(
+          all.map(({ instance }) => instance),
+          this.#options,
+        )
+      : [];
+    const set = this.#options.cluster ? (there?.set ?? callableSet([])) : this.#fallback.mix(callableSet(all));
     const parts = calledParts(set, all, { zone, seed: this.#caller, limit });
     this.#degraded = set.degraded;
-    this.#isRouted = set.instances.some(({ route }) => route !== undefined);
-    this.#endpoints = parts.flatMap(({ targets }) => targets.map(({ instance }) => endpointOf(instance)));
+    this.#isRouted = set.instances.some(({ cluster, route }) => (route ?? cluster) !== undefined);
+    const endpointsOf = (some: typeof parts): ResolvedEndpoint[] =>
+      some.flatMap(({ targets }) => targets.map(({ instance }) => endpointOf(instance)));
+    this.#reachable = endpointsOf(parts);
+    const isPlain = set.parts.every(({ cluster }) => cluster === undefined) && !this.#options.cluster;
+    this.#endpoints = isPlain
+      ? this.#reachable
+      : endpointsOf(calledNow(parts)).filter(({ protocol }) => protocol !== gatewayProtocol);
     this.#balancer.update(parts, this.#parts.clock.monotonicMs());
   }
 
@@ -278,31 +314,4 @@ export class ServiceResolver {
       this.#failed(error);
     }
   }
-}
-
-/** Undefined if the instance has no such endpoint. */
-function candidateOf(
-  instance: Instance,
-  { endpoint = '', prefer = [], protocol = '' }: Pick<ResolverOptions, 'endpoint' | 'prefer' | 'protocol'>,
-): Candidate | undefined {
-  const suitable = instance.endpoints.filter(
-    ({ name, port, protocol: spoken }) =>
-      port !== 0 && (endpoint === '' || name === endpoint) && (protocol === '' || spoken === protocol),
-  );
-  const wanted = prefer.find((name) => suitable.some((each) => each.protocol === name));
-  const found = suitable.find((each) => wanted === undefined || each.protocol === wanted);
-  if (found === undefined) return undefined;
-  const { incarnation, version } = instance;
-  return {
-    ...choosableOf(instance, found),
-    name: found.name,
-    protocol: found.protocol,
-    version,
-    incarnation,
-    instance,
-  };
-}
-
-function endpointOf({ address, id, name, port, protocol, version, weight, zone }: Candidate): ResolvedEndpoint {
-  return { id, address, port, protocol, name, weight, zone, version };
 }

@@ -24,11 +24,17 @@ export async function setPolicy(
 }
 
 function toPolicy({
+  fallback,
   route,
   tls,
-}: types.SetPolicyOptions): Pick<rollcall.v1.SetPolicyRequest.$Properties, 'route' | 'tls'> {
-  if ([route, tls].filter((given) => given !== undefined).length !== 1) {
-    throw ClientError.invalidField('options', 'must have exactly one of route and tls');
+}: types.SetPolicyOptions): Pick<rollcall.v1.SetPolicyRequest.$Properties, 'fallback' | 'route' | 'tls'> {
+  if ([route, tls, fallback].filter((given) => given !== undefined).length !== 1) {
+    throw ClientError.invalidField('options', 'must have exactly one of route, tls and fallback');
+  }
+  if (fallback !== undefined) {
+    const { atLeast = 1, clusters = [] } = fallback ?? {};
+    checkWithin('fallback.atLeast', atLeast, 1, 2 ** 32 - 1);
+    return { fallback: { clusters: [...clusters], atLeast } };
   }
   if (tls !== undefined) {
     const { certificate = '', names = [], trust = '' } = tls ?? {};
@@ -56,6 +62,7 @@ function fromPolicy(message: rollcall.v1.TrafficPolicy.$Properties): types.Traff
     service,
     ...(route && { route: { shares, reviewAfterMs: route.reviewAfterMs ?? 0 } }),
     ...(tls && { tls: { trust: tls.trust ?? '', certificate: tls.certificate ?? '', names: tls.names ?? [] } }),
+    ...(message.fallback && { fallback: fieldsOf(v1.Fallback, message.fallback) }),
     identity,
     reason,
     timeMs,

@@ -1,4 +1,5 @@
 import type { CallOptions, Consistency, Header } from '../types.ts';
+import type { Fallback } from './remote-types.ts';
 
 export type { RouteMark } from '../../base/route-parts.ts';
 
@@ -26,6 +27,8 @@ export interface SetPolicyOptions extends CallOptions {
   readonly namespace?: string | undefined;
   readonly route?: Route | null | undefined;
   readonly tls?: ServiceTls | null | undefined;
+  /** With this one, the service `*` stands for all of the namespace that have none of their own. */
+  readonly fallback?: Fallback | null | undefined;
   /** Why; at most 256 bytes. */
   readonly reason?: string | undefined;
 }
@@ -54,6 +57,7 @@ export interface TrafficPolicy {
   readonly service: string;
   readonly route?: Route & { readonly reviewAfterMs: number };
   readonly tls?: { readonly trust: string; readonly certificate: string; readonly names: readonly string[] };
+  readonly fallback?: { readonly clusters: readonly string[]; readonly atLeast: number };
   readonly identity: string;
   readonly reason: string;
   /** Unix ms. */

@@ -1,4 +1,5 @@
 import type { CallOptions, Header, Instance, InstanceFilter, InstanceKey, ReadOptions } from '../types.ts';
+import type { FallbackReport } from './remote-types.ts';
 
 /** How the members find out whether an instance works. Bounds: proto/rollcall/v1/instance.proto. */
 export interface HealthCheck {
@@ -105,6 +106,8 @@ export interface ResolveOptions extends ReadOptions {
   readonly caller?: string | undefined;
   /** Only matching instances. */
   readonly filter?: InstanceFilter | undefined;
+  /** Another cluster. Default: this one, with the fallback of the service. */
+  readonly cluster?: string | undefined;
 }
 
 /** Where to call one instance. */
@@ -120,9 +123,13 @@ export interface ResolvedEndpoint {
   readonly weight: number;
   readonly zone: string;
   readonly version: string;
+  /** Absent: this one. Otherwise `id` and `zone` begin with it, as in `eu/web-1`. */
+  readonly cluster?: string;
 }
 
 export interface Resolved {
+  /** With `cluster`: `stale` if that does not answer, and its gateway if nothing is called directly there. */
+  readonly place?: { readonly cluster: string; readonly stale: boolean; readonly gateway: string };
   readonly header: Header;
   /** One per instance, the best first. */
   readonly endpoints: readonly ResolvedEndpoint[];
@@ -172,6 +179,8 @@ export interface Explained {
   readonly degraded: boolean;
   /** All drains of the service, also those that cover no instance now. */
   readonly drains: readonly Drain[];
+  /** Absent: the service has no fallback. */
+  readonly fallback?: FallbackReport;
 }
 
 export interface DrainOptions extends CallOptions {

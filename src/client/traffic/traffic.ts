@@ -6,6 +6,7 @@ import { fromDrain, fromFailure } from './convert-traffic.ts';
 import { ClientError } from '../client-error.ts';
 import { withWholeNumbers } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
+import { fromFallbackReport } from './remotes.ts';
 import type * as types from './traffic-types.ts';
 
 // The calls of rollcall.v1.Traffic: which instances can be called, and why.
@@ -20,13 +21,28 @@ export async function resolve(
   checkArguments.name('service', service);
   checkArguments.resolve('', options);
   const { caller = '', endpoint = '', limit = 0, minRevision = 0, namespace = defaultNamespace } = options;
-  const { consistency, filter, protocol = '', signal, zone = '' } = options;
-  const wanted = { namespace, service, endpoint, protocol, zone, limit, caller, minRevision };
+  const { cluster = '', consistency, filter, protocol = '', signal, zone = '' } = options;
+  const wanted = {
+    namespace,
+    service,
+    endpoint,
+    protocol,
+    zone,
+    limit,
+    caller,
+    minRevision,
+    ...(cluster && { cluster }),
+  };
   const request = { ...wanted, consistency: toConsistency(consistency), filter: toFilter(filter) ?? null };
   const answer = await send('resolve', withWholeNumbers(request), { write: false, signal });
   const { callable, degraded, header, known, registered } = answer;
-  const endpoints = answer.endpoints.map((each) => fieldsOf(v1.ResolvedEndpoint, each));
-  return { header: fromHeader(header), endpoints, degraded, known, registered, callable };
+  if (answer.cluster !== cluster) throw ClientError.invalidField('cluster', 'is set, and the member is too old for it');
+  const endpoints = answer.endpoints.map((each) => {
+    const { cluster: own, ...endpoint } = fieldsOf(v1.ResolvedEndpoint, each);
+    return own === '' ? endpoint : { ...endpoint, cluster: own };
+  });
+  const place = cluster === '' ? {} : { place: { cluster, stale: answer.stale, gateway: answer.gateway } };
+  return { header: fromHeader(header), endpoints, degraded, known, registered, callable, ...place };
 }
 
 /** Asks for all pages. Later ones are never older than the first. */
@@ -49,7 +65,8 @@ export async function explain(
     const { degraded, drains, known, more } = answer;
     const header = fromHeader(answer.header);
     const lastId = instances.at(-1)?.instance.id ?? '';
-    if (!more) return { header, known, instances, degraded, drains: drains.map(fromDrain) };
+    const fallback = answer.fallback && { fallback: fromFallbackReport(answer.fallback) };
+    if (!more) return { header, known, instances, degraded, drains: drains.map(fromDrain), ...fallback };
     if (lastId === afterId) break;
     afterId = lastId;
     minRevision = Math.max(minRevision, header.revision);

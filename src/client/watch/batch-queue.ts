@@ -7,11 +7,19 @@ export function instanceKey(service: string, id: string): string {
   return `${service}/${id}`;
 }
 
+/** The key of an instance in a watch. That of a fallback has the instances of several clusters. */
+export function keyOfInstance({ elsewhere, id, service }: Instance): string {
+  return instanceKey(
+    elsewhere !== undefined && elsewhere.atLeast > 0 ? `${elsewhere.cluster}/${service}` : service,
+    id,
+  );
+}
+
 /** Applies a batch to the set of a watcher. */
 export function applyBatch(set: Map<string, Instance>, batch: Pick<WatchBatch, 'kind' | 'events'>): void {
   if (batch.kind === 'snapshot' || batch.kind === 'reset') set.clear();
   for (const event of batch.events) {
-    if (event.kind === 'put') set.set(instanceKey(event.instance.service, event.instance.id), event.instance);
+    if (event.kind === 'put') set.set(keyOfInstance(event.instance), event.instance);
     else set.delete(instanceKey(event.key.service, event.key.id));
   }
 }

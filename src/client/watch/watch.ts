@@ -197,7 +197,8 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     this.#parts = [];
     this.#streamFrom = Number.POSITIVE_INFINITY;
     this.#appliedTo = this.#ackedTo = 0;
-    const { namespace, service, servicePrefix, filter, consistency, once } = this.#options;
+    const { namespace, service, servicePrefix, filter, consistency, once, obeysRoutes, cluster, fallback } =
+      this.#options;
     return {
       watchId,
       namespace: namespace ?? defaultNamespace,
@@ -208,7 +209,9 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
       clusterId: this.#clusterId,
       consistency: toConsistency(consistency),
       once: once ?? false,
-      ...(this.#options.obeysRoutes === true && { obeysRoutes: true }),
+      ...(obeysRoutes === true && { obeysRoutes }),
+      ...(cluster !== undefined && { cluster }),
+      ...(fallback === true && { fallback }),
       progressIntervalMs: this.quietMs,
     };
   }
@@ -226,6 +229,11 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     for (const message of response.events) {
       const event = fromEvent(message);
       if (event === undefined) return ClientError.badAnswer(address, `an event of kind ${message.kind}`);
+      // Older members ignore the field, and send their own instances.
+      if (event.kind === 'put' && this.#options.cluster && !event.instance.elsewhere) {
+        this.fail(ClientError.invalidField('cluster', `is set, and ${address} sends its own instances; name a remote`));
+        return 'ended';
+      }
       this.#parts.push(event);
     }
     if (response.more) return 'taken';
@@ -243,6 +251,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
       events,
       header,
       coalesced: response.coalesced,
+      ...(response.hasFallbacks && { hasFallbacks: true }),
     });
     return 'taken';
   }

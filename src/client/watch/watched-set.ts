@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import { instanceKey } from './batch-queue.ts';
+import { instanceKey, keyOfInstance } from './batch-queue.ts';
 import { ClientError } from '../client-error.ts';
 import type { Instance, InstanceKey, SetChange, WatchBatch, WatchedSetOptions } from '../types.ts';
 import type { Watch } from './watch.ts';
@@ -9,6 +9,7 @@ import type { Watch } from './watch.ts';
 type SetListener = {
   readonly onChange: WatchedSetOptions['onChange'] | undefined;
   readonly onFailed: WatchedSetOptions['onFailed'] | undefined;
+  readonly onFallbacks?: WatchedSetOptions['onFallbacks'];
 };
 
 /**
@@ -95,6 +96,7 @@ export class WatchedSet {
     this.#clusterId = clusterId;
     this.#revision = batch.to;
     this.#asOfMs = this.#clock.monotonicMs() - batch.header.ageMs;
+    if (batch.hasFallbacks) this.#listener.onFallbacks?.();
     this.#settle?.resolve();
     this.#settle = undefined;
     if (changes.length > 0) this.#listener.onChange?.(changes);
@@ -119,8 +121,7 @@ export function applyToSet(
     set.clear();
   }
   for (const event of batch.events) {
-    const { service, id } = event.kind === 'put' ? event.instance : event.key;
-    const key = instanceKey(service, id);
+    const key = event.kind === 'put' ? keyOfInstance(event.instance) : instanceKey(event.key.service, event.key.id);
     if (!before.has(key)) before.set(key, set.get(key));
     if (event.kind === 'put') set.set(key, event.instance);
     else set.delete(key);
@@ -138,5 +139,5 @@ export function applyToSet(
 /** Within a cluster every change of an instance raises its modify revision, and a new incarnation has another one. */
 function isSame(old: Instance | undefined, instance: Instance, isOfAnother: boolean): boolean {
   if (old?.modifyRevision !== instance.modifyRevision || old.incarnation !== instance.incarnation) return false;
-  return !isOfAnother || isDeepStrictEqual(old, instance);
+  return (!isOfAnother && instance.elsewhere === undefined) || isDeepStrictEqual(old, instance);
 }

@@ -1,4 +1,6 @@
 import { Admission } from '../../../src/api/admission.ts';
+import { ClusterView } from '../../../src/api/cluster-view.ts';
+import { noRemotes } from '../../../src/api/remote-types.ts';
 import { ServiceView } from '../../../src/api/service-view.ts';
 import { ReplicatedTrafficApi } from '../../../src/api/traffic-api.ts';
 import type { Access } from '../../../src/auth/access.ts';
@@ -13,6 +15,12 @@ const { v1 } = rollcall;
 
 export const caller = { actor: 'cert:op', origin: '127.0.0.1:9' };
 
+/** The view of a member that knows no other cluster. */
+export function loneCluster(replica: ReplicaDouble, access?: Access): ClusterView {
+  const view = new ServiceView({ replica, access });
+  return new ClusterView({ view, remotes: noRemotes, replica, clock: replica.clock, clusterName: 'dc1', access });
+}
+
 /** The use cases of Traffic on one member, with a real state, and checks that find what a test says. */
 export class TrafficDouble {
   readonly replica = new ReplicaDouble();
@@ -22,10 +30,13 @@ export class TrafficDouble {
 
   constructor({ level = 6, access }: { readonly level?: number; readonly access?: Access } = {}) {
     this.replica.driver.raiseLevel(level);
+    const { replica } = this;
+    const view = new ServiceView({ replica, access });
     this.api = new ReplicatedTrafficApi({
       replica: this.replica,
       hub: this.replica.hub,
-      view: new ServiceView({ replica: this.replica, access }),
+      view,
+      clusters: loneCluster(replica, access),
       admission: new Admission(),
       random: new SeededRandom(1),
       access,

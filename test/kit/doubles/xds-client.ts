@@ -108,7 +108,8 @@ export class XdsClient {
     this.#client = new Client(address, credentials.createInsecure(), { 'grpc.use_local_subchannel_pool': 1 });
     const metadata = new Metadata();
     if (token !== '') metadata.set('authorization', `Bearer ${token}`);
-    const path = `/envoy.service.discovery.v3.AggregatedDiscoveryService/${isDelta ? 'Delta' : 'Stream'}AggregatedResources`;
+    const method = `${isDelta ? 'Delta' : 'Stream'}AggregatedResources`;
+    const path = `/envoy.service.discovery.v3.AggregatedDiscoveryService/${method}`;
     const same = (bytes: Buffer): Buffer => bytes;
     this.#stream = this.#client.makeBidiStreamRequest(path, same, same, metadata);
     this.#stream.on('data', (bytes: Buffer) => {

@@ -1,0 +1,134 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { printable } from '../../base/printable.ts';
+import { SystemClock } from '../../base/system-clock.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { PolicySet } from '../../client/types.ts';
+import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { unreadFile } from '../given-file.ts';
+import { tableLines } from '../output/output.ts';
+import { fallbackLines, remoteTroubles } from '../output/remote-text.ts';
+import { writtenBy } from '../output/written-by.ts';
+import { serviceText } from '../registry/policy-list.ts';
+import { parseServers, single } from '../values.ts';
+
+const addExamples = `
+Examples:
+  rollcall remote add eu --servers eu-a:7400,eu-b:7400 --remote-ca eu-ca.crt
+  rollcall remote add us --servers us-a:7400 --gateway gw.us.example.com:7404`;
+
+interface AddFlags {
+  readonly servers: readonly string[];
+  readonly remoteCa?: string;
+  readonly gateway?: string;
+  readonly reason?: string;
+}
+
+const reasonOption = ['--reason <text>', 'reason for the change, for the audit log'] as const;
+
+export function addRemoteCommand(program: Command, io: CliIo): void {
+  const remote = program
+    .command('remote')
+    .summary('name other clusters, whose services can be called')
+    .description('Names other clusters. Callers here can then find and call what runs there.')
+    .addHelpText('after', `${addExamples}\n  rollcall remote list`);
+  remote
+    .command('add <name>')
+    .summary('name another cluster, or change how it is reached')
+    .description(
+      'Names another cluster. If that enforces rights, each member here needs a token of it in the ' +
+        'file remote-tokens/NAME.token beside its configuration.',
+    )
+    .requiredOption('--servers <addresses>', 'its members: host:port, separated by commas', parseServers)
+    .option('--remote-ca <file>', 'use TLS: the authority of its members, its ca.crt', single)
+    .option('--gateway <address>', 'its gateway, if its instances cannot be reached from here', single)
+    .option(...reasonOption)
+    .addHelpText('after', addExamples)
+    .action(async (name: string, { gateway, reason, remoteCa, servers }: AddFlags, command: Command) => {
+      const context = contextOf(command, io);
+      const ca = remoteCa === undefined ? undefined : await textOf(remoteCa, io);
+      await withAnswers(context, async (client) => {
+        await tell(context, name, 'named', await client.setRemote(name, { servers, ca, gateway }, { reason }));
+        if (context.output.format === 'table') await tellContact(client, context, name);
+      });
+    });
+  remote
+    .command('remove <name>')
+    .summary('forget another cluster')
+    .description('Forgets another cluster. Fallbacks that name it pass over it.')
+    .option(...reasonOption)
+    .addHelpText('after', '\nExamples:\n  rollcall remote remove eu')
+    .action(async (name: string, { reason }: Pick<AddFlags, 'reason'>, command: Command) => {
+      const context = contextOf(command, io);
+      await tell(
+        context,
+        name,
+        'removed',
+        await withAnswers(context, (client) => client.setRemote(name, null, { reason })),
+      );
+    });
+  remote
+    .command('list')
+    .summary('show the other clusters, and the active fallbacks')
+    .description(
+      'Shows how the member that answers gets on with each other cluster, and by which fallbacks calls leave.',
+    )
+    .addHelpText('after', '\nExamples:\n  rollcall remote list')
+    .action(async (_flags: object, command: Command) => {
+      const context = contextOf(command, io);
+      await withAnswers(context, (client) => list(client, context));
+    });
+}
+
+async function textOf(file: string, { workingDirectory }: CliIo): Promise<string> {
+  try {
+    return await readFile(resolve(workingDirectory, file), 'utf8');
+  } catch (error) {
+    throw unreadFile(file, error);
+  }
+}
+
+async function tell(
+  { output }: CliContext,
+  name: string,
+  done: 'named' | 'removed',
+  { existed, header }: PolicySet,
+): Promise<void> {
+  if (output.format === 'json') await output.json('rollcall.remote-set.v1', { name, existed, ...writtenBy(header) });
+  else if (existed || done === 'named')
+    await output.lines([`${done} the cluster ${name}: revision ${header.revision}`]);
+  else output.message(`there was no cluster ${name}; nothing changed`);
+}
+
+/** A member asks a new remote at once, and gives it two seconds. */
+async function tellContact(client: RollcallClient, { output }: CliContext, name: string): Promise<void> {
+  for (let left = 25; left > 0; left--) {
+    await sleep(100);
+    const { identity = '', problem = '' } =
+      (await client.listRemotes()).remotes.find((each) => each.name === name) ?? {};
+    if (problem !== '') return output.message(`${name} does not work yet: ${problem}`);
+    if (identity !== '') return output.message(`${name} answers, and knows this cluster as ${identity}`);
+  }
+}
+
+async function list(client: RollcallClient, { output }: CliContext): Promise<void> {
+  const { header, ...listed } = await client.listRemotes();
+  if (output.format === 'json') return output.json('rollcall.remotes.v1', { ...listed, ...header });
+  if (listed.remotes.length === 0)
+    return output.message('this cluster knows no other; see `rollcall remote add --help`');
+  const nowMs = new SystemClock().wallMs();
+  const rows = listed.remotes.map((each) => {
+    const state = remoteTroubles(each, nowMs).join('; ') || `answers; knows this cluster as ${each.identity}`;
+    return [each.name, each.servers.join(), each.gateway, `${each.services.length}`, state];
+  });
+  const active = listed.active.flatMap((report) => {
+    const [why, ...places] = fallbackLines(report);
+    return ['', `${serviceText(report)}: ${why}`, ...places.map((line) => `  ${line}`)];
+  });
+  await output.lines([
+    ...tableLines(['NAME', 'SERVERS', 'GATEWAY', 'FOLLOWED', 'STATE'], rows),
+    ...active.map(printable),
+  ]);
+}

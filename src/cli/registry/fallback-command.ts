@@ -1,0 +1,85 @@
+import { type Command, Option } from 'commander';
+import { printable } from '../../base/printable.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { Fallback } from '../../client/types.ts';
+import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { fallbackLines } from '../output/remote-text.ts';
+import { parseInteger } from '../values.ts';
+import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+
+const examples = `
+Examples:
+  rollcall fallback web eu us --at-least 5
+  rollcall fallback '*' eu
+  rollcall fallback web
+  rollcall fallback web --remove`;
+
+interface FallbackFlags {
+  readonly atLeast?: number;
+  readonly reason?: string;
+  readonly remove?: true;
+  readonly history?: true;
+}
+
+const fallbacks: PolicyKind = { noun: 'fallback', textOf: ({ fallback }) => fallback && fallbackText(fallback) };
+
+export function addFallbackCommand(program: Command, io: CliIo): void {
+  const command = program
+    .command('fallback [service] [clusters...]')
+    .summary('call other clusters if too little is left here')
+    .description(
+      'Sends calls to the named clusters, in their order, while too few instances can be called here. The service ' +
+        "'*' stands for all services of the namespace that have no fallback of their own. Without clusters, shows " +
+        'what is in force.',
+    )
+    .option(
+      '--at-least <number>',
+      'each instance that is missing to this number gives its part away; default 1',
+      (text) => parseInteger(text, 1),
+    )
+    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .addOption(new Option('--remove', 'remove the fallback').conflicts(['atLeast', 'history']))
+    .addOption(new Option('--history', 'show the earlier fallbacks').conflicts(['atLeast', 'reason']))
+    .addHelpText('after', examples)
+    .action(async (service: string | undefined, clusters: readonly string[], flags: FallbackFlags) => {
+      const context = contextOf(command, io);
+      const { atLeast, history, reason, remove } = flags;
+      checkUsage(service, clusters, flags);
+      await withAnswers(context, async (client) => {
+        if (service === undefined || (clusters.length === 0 && !remove)) {
+          await showPolicies(client, context, fallbacks, { service, history });
+          if (service !== undefined && !history) await showEffect(client, context, service);
+          return;
+        }
+        const fallback = remove ? null : { clusters, atLeast };
+        const set = await client.setPolicy(service, { namespace: context.namespace, fallback, reason });
+        await showPolicySet(
+          context,
+          fallbacks,
+          { service, what: fallback === null ? '' : fallbackText(fallback) },
+          set,
+        );
+      });
+    });
+}
+
+function checkUsage(service: string | undefined, { length }: readonly string[], flags: FallbackFlags): void {
+  const { atLeast, history, reason, remove } = flags;
+  const refuse = (message: string): never => {
+    throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall fallback web eu`');
+  };
+  if (service === undefined && (history ?? remove)) refuse('the service is missing');
+  if (length > 0 && (history ?? remove)) refuse(`clusters do not go with --${history ? 'history' : 'remove'}`);
+  if (length === 0 && !remove && (reason ?? atLeast) !== undefined) refuse('the clusters are missing');
+}
+
+async function showEffect(client: RollcallClient, { namespace, output }: CliContext, service: string): Promise<void> {
+  if (service === '*' || output.format === 'json') return;
+  const { fallback } = await client.explain(service, { namespace });
+  if (fallback !== undefined) await output.lines(fallbackLines(fallback).map(printable));
+}
+
+function fallbackText({ atLeast = 1, clusters }: Fallback): string {
+  return clusters.length === 0 ? '' : `${clusters.join(', then ')}, below ${atLeast}`;
+}

@@ -1,0 +1,115 @@
+import { setMaxListeners } from 'node:events';
+import type { CallableSet } from '../../base/choose-instances.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { countCallable, type Place, Recovery, withFallback } from '../../base/fallback.ts';
+import { ClientError } from '../client-error.ts';
+import { clientLimits } from '../limits.ts';
+import type { WatchedSetOptions } from '../types.ts';
+import type { WatchedSet } from '../watch/watched-set.ts';
+import type { Candidate } from './choosable.ts';
+import { placesOf } from './fallback-places.ts';
+import type { ResolverOptions } from './resolver-types.ts';
+
+export interface FallbackParts {
+  readonly service: string;
+  readonly options: ResolverOptions;
+  readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
+  readonly clock: Clock;
+  /** `mix` would give another result. */
+  readonly onChange: () => void;
+}
+
+/** While calls come back, their shares change so often. */
+const stepMs = 1_000;
+
+/** The instances that a service has in the clusters of its fallback. It watches only once a member has a fallback. */
+export class FallbackWatch {
+  readonly #parts: FallbackParts;
+  readonly #recovery = new Recovery();
+  /** By cluster, while that answers. */
+  readonly #lines = new Map<string, AbortController>();
+  #set: WatchedSet | undefined;
+  #places: readonly Place<Candidate>[] = [];
+  #atLeast = 0;
+  #isPending = false;
+  #failedMs = Number.NEGATIVE_INFINITY;
+  #timer: Timer | undefined;
+
+  constructor(parts: FallbackParts) {
+    this.#parts = parts;
+  }
+
+  /** The first instances are on their way. */
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
+  /** Does nothing if it watches already. */
+  begin(): void {
+    const { clock, options, service, watchSet } = this.#parts;
+    if (this.#set !== undefined || clock.monotonicMs() - this.#failedMs < clientLimits.resolverRetryMs) return;
+    const failed = (): void => {
+      this.#set = undefined;
+      this.#failedMs = clock.monotonicMs();
+      this.#isPending = false;
+      this.#parts.onChange();
+    };
+    const { filter, namespace } = options;
+    try {
+      const changed = (): void => this.#changed(set);
+      const set: WatchedSet = watchSet({
+        service,
+        namespace,
+        filter,
+        fallback: true,
+        onChange: changed,
+        onFailed: failed,
+      });
+      this.#set = set;
+      this.#isPending = true;
+      set.ready().then(changed, () => undefined);
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      this.#failedMs = clock.monotonicMs();
+    }
+  }
+
+  /** The own instances, with those elsewhere for the ones that are missing. */
+  mix(own: CallableSet<Candidate>): CallableSet<Candidate> {
+    const { clock, onChange } = this.#parts;
+    this.#timer?.cancel();
+    if (this.#places.length === 0) return own;
+    const atLeast = this.#atLeast;
+    const counted = this.#recovery.count(countCallable(own), atLeast, clock.monotonicMs());
+    if (this.#recovery.isRising) this.#timer = clock.setTimer(stepMs, onChange, { unref: true });
+    return withFallback(own, this.#places, { atLeast, counted });
+  }
+
+  /** Aborted when this cluster stops answering. Undefined: it does not answer now. */
+  cutOf(cluster: string): AbortSignal | undefined {
+    return this.#lines.get(cluster)?.signal;
+  }
+
+  close(): void {
+    this.#failedMs = Number.POSITIVE_INFINITY;
+    this.#timer?.cancel();
+    this.#set?.close();
+  }
+
+  #changed(set: WatchedSet): void {
+    const [first] = set.instances.values();
+    this.#isPending = false;
+    this.#atLeast = first?.elsewhere?.atLeast ?? 0;
+    this.#places = this.#atLeast === 0 ? [] : placesOf(set.instances.values(), this.#parts.options);
+    // First, so that a call that is cut off goes on with the new choice.
+    this.#parts.onChange();
+    for (const { cluster, isStale } of this.#places) {
+      const line = this.#lines.get(cluster) ?? new AbortController();
+      setMaxListeners(0, line.signal);
+      this.#lines.set(cluster, line);
+      if (!isStale) continue;
+      this.#lines.delete(cluster);
+      line.abort(new Error(`cluster ${cluster} does not answer any more`));
+    }
+  }
+}

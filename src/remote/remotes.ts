@@ -1,0 +1,105 @@
+import { X509Certificate } from 'node:crypto';
+import { access } from 'node:fs/promises';
+import { join } from 'node:path';
+import { unlessRefused } from '../api/cluster-view.ts';
+import type { RemoteReport, RemoteService, RemoteSource } from '../api/remote-types.ts';
+import type { Clock } from '../base/clock.ts';
+import { pemParts } from '../base/pem.ts';
+import type { Channel } from '../client/connection/channel.ts';
+import type { Replica } from '../replica/types.ts';
+import type { ServiceName } from '../state-machine/interfaces.ts';
+import { allServices, policiesOf, policyTableName, type RemotePolicy } from '../state-machine/policy-table.ts';
+import { RemoteCluster } from './remote-cluster.ts';
+
+export interface RemotesOptions {
+  readonly replica: Pick<Replica, 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
+  readonly clock: Clock;
+  /** Has a file NAME.token for each cluster that wants one; '': there are none. */
+  readonly tokenDirectory: string;
+}
+
+interface Known {
+  readonly record: RemotePolicy;
+  readonly revision: number;
+  readonly cluster: RemoteCluster;
+}
+
+/** The other clusters, as the replicated records name them. */
+export class Remotes implements RemoteSource {
+  readonly #options: RemotesOptions;
+  readonly #known = new Map<string, Known>();
+  /** A fallback needs the instances elsewhere before the line is cut, or the own ones are gone. */
+  #standing: (() => void)[] = [];
+  #revision = 0;
+  #isStopped = false;
+
+  constructor(options: RemotesOptions) {
+    this.#options = options;
+    const { replica } = options;
+    replica.onReplaced(() => this.#update());
+    replica.onApplied(() => {
+      if (replica.state.table(policyTableName).lastChangedAt !== this.#revision) this.#update();
+    });
+  }
+
+  read(cluster: string, name: ServiceName): RemoteService | undefined {
+    const known = this.#known.get(cluster);
+    return known && { ...known.cluster.read(name), gateway: known.record.gateway };
+  }
+
+  listen(cluster: string, name: ServiceName, listener: () => void): () => void {
+    return this.#known.get(cluster)?.cluster.listen(name, listener) ?? (() => undefined);
+  }
+
+  reports(): RemoteReport[] {
+    return [...this.#known].map(([name, { cluster, record }]) => {
+      const ends = pemParts(record.ca).map((part) => Date.parse(new X509Certificate(part).validTo));
+      const caExpiresMs = ends.length === 0 ? 0 : Math.max(1, ...ends);
+      return { name, servers: record.servers, gateway: record.gateway, caExpiresMs, ...cluster.report() };
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { cluster } of this.#known.values()) cluster.close();
+  }
+
+  #update(): void {
+    const { clock, replica } = this.#options;
+    if (this.#isStopped) return;
+    const table = replica.state.table(policyTableName);
+    this.#revision = table.lastChangedAt;
+    const before = new Map(this.#known);
+    this.#known.clear();
+    for (const { policy: record, revision, service: name } of policiesOf(table, 'remote')) {
+      const line = {
+        clock,
+        servers: record.servers,
+        connect: (address: string) => this.#connect(name, record, address),
+      };
+      const known = before.get(name);
+      if (known !== undefined && known.revision !== revision) known.cluster.reconnect(line);
+      this.#known.set(name, {
+        record,
+        revision,
+        cluster: known?.cluster ?? new RemoteCluster(line, () => replica.clusterId),
+      });
+    }
+    for (const [name, { cluster }] of before) if (!this.#known.has(name)) cluster.close();
+    for (const stop of this.#standing) stop();
+    const named = [...policiesOf(table, 'fallback')].filter(({ service }) => service !== allServices);
+    this.#standing = named.flatMap((name) =>
+      name.policy.clusters.flatMap((cluster) => unlessRefused(() => this.listen(cluster, name, () => undefined))),
+    );
+  }
+
+  /** Only with what the record and the token file say: the credentials of this process are for its own cluster. */
+  async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<Channel> {
+    const { tokenDirectory } = this.#options;
+    const { channelWith } = await import('../client/connection/grpc-channel.ts');
+    const file = join(tokenDirectory, `${name}.token`);
+    const isThere = (error: NodeJS.ErrnoException): boolean => error.code !== 'ENOENT';
+    const hasToken = tokenDirectory !== '' && (await access(file).then(() => true, isThere));
+    return channelWith(address, ca === '' ? undefined : { ca }, hasToken ? file : undefined);
+  }
+}
