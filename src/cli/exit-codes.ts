@@ -20,6 +20,7 @@ export const commandReasons = [
   'UNKNOWN_KEY',
   'NOT_ACKNOWLEDGED',
   'NOT_READY',
+  'CALL_FAILED',
   'PORT_IN_USE',
   'COMMAND_NOT_FOUND',
   'COMMAND_NOT_STARTED',

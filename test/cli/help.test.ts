@@ -18,6 +18,7 @@ describe('--help', () => {
       'check',
       'resolve',
       'explain',
+      'trace',
       'drain',
       'route',
       'fallback',

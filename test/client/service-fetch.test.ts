@@ -27,7 +27,7 @@ async function closedPort(): Promise<number> {
 
 function serviceAt(...ports: readonly number[]): { readonly fetch: ServiceFetch; readonly failed: readonly string[] } {
   const service = new PickedService(...ports);
-  return { fetch: new ServiceFetch(service), failed: service.failed };
+  return { fetch: new ServiceFetch(service, () => 'web'), failed: service.failed };
 }
 
 function brokenStream(): ReadableStream {

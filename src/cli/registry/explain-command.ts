@@ -107,7 +107,7 @@ function leaseText({ instance, lease }: InstanceReport): string {
   return lease === undefined ? '' : `${formatAge(lease.ageMs)} of ${formatAge(lease.ttlMs)}`;
 }
 
-function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
+export function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
   const { callable, condition, moreChecks, route, status } = instance;
   const { drain, failingSinceMs = 0, failure } = condition ?? {};
   const isCopy = originOf(instance.metadata) !== undefined;

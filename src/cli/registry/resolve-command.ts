@@ -82,7 +82,7 @@ async function show(client: RollcallClient, context: CliContext, service: string
   }
 }
 
-function hostPort({ address, port }: ResolvedEndpoint): string {
+export function hostPort({ address, port }: ResolvedEndpoint): string {
   return `${isIPv6(address) ? `[${address}]` : address}:${port}`;
 }
 
@@ -103,7 +103,7 @@ function nothingThere(
   );
 }
 
-async function nothingToCall(
+export async function nothingToCall(
   client: RollcallClient,
   context: CliContext,
   service: string,

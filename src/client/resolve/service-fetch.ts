@@ -1,6 +1,7 @@
 import { isErrored } from 'node:stream';
 import type { Agent } from 'undici';
 import { isIdempotent, isUnavailable, RetryBudget } from '../../balance/retries.ts';
+import { callFailure } from '../../base/call-failure.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { Attempts, type Picking } from './attempts.ts';
 import { ClientError } from '../client-error.ts';
@@ -10,10 +11,12 @@ import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
 /** Calls one service over HTTP. A call that failed goes to another instance if that can do no harm. */
 export class ServiceFetch {
   readonly #resolver: Picking;
+  readonly #nameOf: () => string;
   readonly #budget = new RetryBudget();
 
-  constructor(resolver: Picking) {
+  constructor(resolver: Picking, nameOf: () => string) {
     this.#resolver = resolver;
+    this.#nameOf = nameOf;
   }
 
   async call(path: string, { key, ...init }: FetchOptions): Promise<Response> {
@@ -22,7 +25,8 @@ export class ServiceFetch {
     request.signal?.throwIfAborted();
     const attempts = new Attempts(this.#resolver, this.#budget, { key });
     for (;;) {
-      const attempt = await attemptAt(attempts.next(), path, request);
+      const server = attempts.next();
+      const attempt = await attemptAt(server, path, request);
       const { error, response } = attempt;
       if (response !== undefined && !attempt.failed) return response;
       const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(init, error);
@@ -30,7 +34,7 @@ export class ServiceFetch {
         // Frees its connection.
         await response?.body?.cancel();
       } else if (response !== undefined) return response;
-      else throw error;
+      else throw attempt.failed ? named(error, server, this.#nameOf()) : error;
     }
   }
 }
@@ -68,6 +72,14 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
   return attempt;
 }
 
+/** `fetch` says only that it has failed. Programs look at the class and the cause, so these stay. */
+function named(error: unknown, { address, id, port }: PickedEndpoint, service: string): unknown {
+  if (!(error instanceof TypeError) || error.message !== 'fetch failed') return error;
+  const { next, what } = callFailure(error.cause);
+  const message = `fetch failed: instance ${id} of ${service} at ${address}:${port}: ${what}; ${next}`;
+  return new TypeError(message, { cause: error.cause });
+}
+
 /** Codes of undici for a request that it does not send. */
 const callerCodes = new Set(['UND_ERR_INVALID_ARG', 'UND_ERR_NOT_SUPPORTED', 'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH']);
 
@@ -76,7 +88,8 @@ function isOfInstance(error: unknown, { body, signal }: RequestInit): boolean {
   // A time limit says that the instance was too slow.
   if (signal?.aborted === true) return signal.reason instanceof DOMException && signal.reason.name === 'TimeoutError';
   // Failures of a connection have a code. What fetch refuses by its own rules, such as a wrong header, has none.
-  const { code } = causeOf(error);
+  const { code, name } = causeOf(error);
+  if (name === 'HTTPParserError') return true;
   return code !== undefined && !callerCodes.has(code) && !isErrored(body as unknown as NodeJS.ReadableStream);
 }
 
@@ -93,6 +106,7 @@ interface Cause {
   readonly code?: string;
   readonly errors?: readonly unknown[];
   readonly message?: string;
+  readonly name?: string;
   readonly syscall?: string;
 }
 

@@ -37,7 +37,7 @@ export class ServiceResolver {
   readonly #parts: ResolverParts;
   readonly #balancer: RoutedBalancer<Called<Candidate>>;
   readonly #fallback: FallbackWatch;
-  readonly #fetch = new ServiceFetch(this);
+  readonly #fetch = new ServiceFetch(this, () => this.service);
   /** Those with a suitable endpoint, callable or not, by their ids. */
   readonly #candidates = new Map<string, Candidate>();
   readonly #ready: Promise<void>;

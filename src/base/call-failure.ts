@@ -1,0 +1,51 @@
+/** Why a call to an instance has failed, and what to do. docs/why-did-my-call-fail.md begins with these texts. */
+export interface CallFailure {
+  readonly what: string;
+  readonly next: string;
+}
+
+const otherProtocol = 'register the port with the protocol that it speaks';
+
+/** By the code of the error, or by its name if it has none. The first that matches counts. */
+const failures: readonly (readonly [RegExp, string, string])[] = [
+  [/^(?:ENOTFOUND|EAI_)/, 'its host name is not known here', 'register an address, or a name that callers can look up'],
+  [/^ECONNREFUSED/, 'nothing listens at its port', 'compare the registered port with that of the program'],
+  [/UNREACH$/, 'no route leads to its address', 'register an address that callers can reach'],
+  [
+    /^ETIMEDOUT|CONNECT_TIMEOUT/,
+    'it accepts no connection in time',
+    'look at its machine, and at firewalls on the way',
+  ],
+  [/TIMEOUT$/, 'it does not answer in time', 'look at the load and the log of the instance'],
+  [/^CERT_(?:HAS_EXPIRED|NOT_YET_VALID)/, 'its certificate is not valid now', 'renew it, or set the clock'],
+  [/ALTNAME_INVALID/, 'its certificate is for another name', 'register a name that the certificate has'],
+  [/SELF_SIGNED|^UNABLE_TO_/, 'its certificate is of an unknown authority', 'name that in NODE_EXTRA_CA_CERTS'],
+  [
+    /ALERT_(?:CERTIFICATE_REQUIRED|BAD_CERT)/,
+    'it wants a certificate of the caller',
+    'call it with one that it trusts',
+  ],
+  [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'it does not speak TLS', otherProtocol],
+  [/^ERR_(?:SSL|TLS)_/, 'TLS fails', 'compare the versions and ciphers of both sides'],
+  [
+    /HEADERS?_OVERFLOW/,
+    'the headers of its answer are too large',
+    'send fewer, or raise --max-http-header-size of Node',
+  ],
+  [/^HPE_|^HTTPParserError|^ERR_HTTP2_(?:ERROR|SESSION_ERROR)/, 'it speaks another protocol', otherProtocol],
+  [
+    /^(?:ECONNRESET|EPIPE|UND_ERR_SOCKET)/,
+    'it has closed the connection',
+    'look at its log; if the port wants TLS, register it as https',
+  ],
+];
+
+/** Of an error of a socket, of `node:http` or `node:http2`, or of the cause that `fetch` gives. */
+export function callFailure(error: unknown): CallFailure {
+  const { code, errors, message = '', name } = Object(error) as Partial<AggregateError> & { readonly code?: unknown };
+  // A name with several addresses fails with an error for each.
+  if (errors?.[0] !== undefined) return callFailure(errors[0]);
+  const key = typeof code === 'string' ? code : (name ?? '');
+  const [, what, next] = failures.find(([pattern]) => pattern.test(key)) ?? [];
+  return what && next ? { what: `${what} (${key})`, next } : { what: message, next: 'look at the log of the instance' };
+}
