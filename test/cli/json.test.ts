@@ -179,7 +179,15 @@ describe('JSON of the commands', () => {
     expect(await printed('rollcall.route.v1', 'route', 'call')).toMatchObject({ versions: [{ version: 'v2' }, {}] });
     await printed('rollcall.policies.v1', 'secure', 'call');
     await printed('rollcall.policies.v1', 'route');
-    await cli('register', 'traced', '--endpoint', `main=grpc://${process.env['ROLLCALL_SERVER']}`, '--persistent');
+    await cli(
+      'register',
+      'traced',
+      '--id',
+      'a',
+      '--endpoint',
+      `main=grpc://${process.env['ROLLCALL_SERVER']}`,
+      '--persistent',
+    );
     await printed('rollcall.trace.v1', 'trace', 'traced');
     await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
     await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
