@@ -16,6 +16,7 @@ export async function buildPage(
     bundle: true,
     splitting: true,
     minify: true,
+    charset: 'utf8',
     format: 'esm',
     platform: 'browser',
     target: ['chrome123', 'firefox120', 'safari17.5'],

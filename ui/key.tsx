@@ -1,5 +1,5 @@
+import { structuredPatch } from 'diff';
 import { useRef, useState } from 'preact/hooks';
-import { changedLines } from '../src/cli/config/config-diff.ts';
 import { nextKeyOf } from '../src/client/config/next-key.ts';
 import { call, Refused } from './api.ts';
 import { Time } from './history.tsx';
@@ -136,23 +136,19 @@ function Difference({ after, before }: { readonly before: ConfigJson | undefined
     return <p class="quiet">The value is no text.</p>;
   }
   if (before === undefined) return <pre tabIndex={0}>{textOf(after)}</pre>;
-  const [from, to] = [before, after].map((each) => ({
-    key: each.key,
-    deleted: each.deleted === true,
-    text: textOf(each),
-    version: Number(each.version),
-  }));
-  const lines = from && to && changedLines(from, to, searchMsMax);
-  if (lines === undefined) return <p class="quiet">Too much differs from the version before.</p>;
-  if (lines.length === 0) return <p class="quiet">The value is that of the version before.</p>;
+  const options = { context: 3, timeout: searchMsMax };
+  const hunks = structuredPatch('', '', textOf(before), textOf(after), '', '', options)?.hunks;
+  if (hunks === undefined) return <p class="quiet">Too much differs from the version before.</p>;
+  if (hunks.length === 0) return <p class="quiet">The value is that of the version before.</p>;
   return (
     <pre tabIndex={0} aria-label={`Difference to version ${before.version}`}>
-      {lines
-        // The names of both versions, the place of the first part, and notes about ends of lines say nothing here.
-        .filter((line, i) => i > 2 && !line.startsWith('\\'))
+      {hunks
+        .flatMap(({ lines }) => ['…', ...lines])
+        // Notes about ends of lines say nothing here.
+        .filter((line, i) => i > 0 && !line.startsWith('\\'))
         .map((line, i) => (
           <span key={i} class={{ '+': 'added', '-': 'removed' }[line[0] ?? '']}>
-            {line.startsWith('@@') ? '…' : line}
+            {line}
           </span>
         ))}
     </pre>

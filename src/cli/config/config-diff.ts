@@ -10,11 +10,11 @@ const searchMsMax = 5_000;
  * What differs between two versions of a key, as `diff -u` shows two files. Empty: both have the same value; undefined:
  * too much differs.
  */
-export function changedLines(before: Version, after: Version, timeout = searchMsMax): string[] | undefined {
+export function changedLines(before: Version, after: Version): string[] | undefined {
   if (before.text === after.text) return [];
   const titleOf = ({ deleted, key, version }: Version): string =>
     `${key} version ${version}${deleted ? ' (deleted)' : ''}`;
-  const options = { context: 3, headerOptions: FILE_HEADERS_ONLY, timeout };
+  const options = { context: 3, headerOptions: FILE_HEADERS_ONLY, timeout: searchMsMax };
   const patch = createTwoFilesPatch(titleOf(before), titleOf(after), before.text, after.text, '', '', options);
   return patch?.trimEnd().split('\n');
 }
