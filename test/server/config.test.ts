@@ -483,7 +483,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
     const whole = parse(await readFile(join(root, path), 'utf8')) as Record<string, object>;
     const { memberId, dataDirectory, initialMembers, listen } = whole;
     const required = JSON.stringify({ memberId, dataDirectory, initialMembers, listen });
-    expect(memberConfigOf(required, 'm.yaml', root)).toEqual(await loadConfig(path, root));
+    expect(memberConfigOf(required, path, root)).toEqual(await loadConfig(path, root));
   });
 });
 
