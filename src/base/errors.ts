@@ -62,7 +62,7 @@ export const reasonCodes = {
   OUTCOME_UNKNOWN: 'UNAVAILABLE',
   /** The member has not applied the requested revision yet. */
   MEMBER_BEHIND: 'UNAVAILABLE',
-  /** Another cluster has not said yet what it has of the service. */
+  /** The member has no instances of the service from that other cluster. */
   REMOTE_UNAVAILABLE: 'UNAVAILABLE',
   /** The state of the member differs from that of the majority, so it serves nothing. */
   MEMBER_FENCED: 'UNAVAILABLE',
