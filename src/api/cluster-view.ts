@@ -145,7 +145,7 @@ export class ClusterView {
     }
   }
 
-  /** Calls the reader at least once if the answer may have changed. Returns how to end that: then follow it anew. */
+  /** Calls the reader at least once if the answer may have changed. Returns how to end that: then follow it again. */
   follow(question: PlacedQuestion, reader: () => void): () => void {
     const { clock, view } = this.#options;
     const stopOthers = this.followElsewhere(question, reader);

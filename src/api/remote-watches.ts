@@ -115,7 +115,7 @@ export class RemoteWatches {
     const { clusters, sender, sink } = this.#parts;
     const { request } = watch;
     const sources = clusters.sources(request);
-    // A client that has come from another member must not lose what it has.
+    // A client that has come from another member must not lose its instances.
     if (sources.some(({ isPending }) => isPending)) return 0;
     if (request.fallback !== true) for (const source of sources) assertKnown(source);
     const atLeast = request.fallback === true ? (clusters.fallbackOf(request)?.atLeast ?? 0) : 0;

@@ -101,7 +101,7 @@ describe('cluster add, promote, remove', () => {
     ]);
   });
 
-  it('hands on why, with who has ordered it and from where', async () => {
+  it('hands on why, with its author and from where', async () => {
     const reason = 'its disk fails';
     admin.waiting.set('127.0.0.1:7441', 'd');
     await cluster('add', '127.0.0.1:7441', '--learner', '--reason', reason);

@@ -101,7 +101,7 @@ async function change(
   try {
     await showRoute(client, context, service);
   } catch (error) {
-    // The order stands, and whoever may give it need not be allowed to read.
+    // The order stands. Its author may lack the right to read.
     if (!(error instanceof ClientError)) throw error;
   }
 }

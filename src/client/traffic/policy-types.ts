@@ -51,7 +51,7 @@ export interface ListPoliciesOptions extends CallOptions {
   readonly minRevision?: number | undefined;
 }
 
-/** One policy of a service, with who has ordered it. It has none of these kinds if it is of a newer version. */
+/** One policy of a service, with its author. It has none of these kinds if it is of a newer version. */
 export interface TrafficPolicy {
   readonly namespace: string;
   readonly service: string;
