@@ -6,6 +6,8 @@ const processes = [
   'test/{server,cli,fuzz,remote}/**/*.test.ts',
   'test/client/session-cluster.test.ts',
   'test/docs/pages.test.ts',
+  // It changes the state of its process.
+  'test/tracing/client-spans.test.ts',
   'test/testkit/programs.test.ts',
 ];
 /** What takes ten seconds or more, while a quicker test covers the usual case: CI runs it. */

@@ -46,6 +46,15 @@ remotes: {}
 #    # The authority of its certificate. "": those of Node. Default: ""
 #    ca: us-gateway-ca.crt
 
+# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/tracing.md.
+tracing:
+  # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
+  endpoint: ""
+  # The share of calls that is recorded, unless a caller with a token has decided. 0 to 100. Default: 100
+  samplePercent: 100
+  # Calls that are recorded in a second, of callers with a credential, and as many of others. 1 to 100000. Default: 100
+  callsPerSecondMax: 100
+
 # true: callers need no token. true or false. Default: false
 anonymous: true
 

@@ -131,6 +131,15 @@ backup:
   # How many to keep; older ones are deleted. 1 to 1000. Default: 7
   keep: 7
 
+# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/tracing.md.
+tracing:
+  # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
+  endpoint: ""
+  # The share of traced calls that is recorded if their callers have no credential. 0 to 100. Default: 100
+  samplePercent: 100
+  # Calls that are recorded in a second, of callers with a credential, and as many of others. 1 to 100000. Default: 100
+  callsPerSecondMax: 100
+
 # Times are whole milliseconds (keys that end in Ms) or ticks; bytes are a number, or one with a unit such as "64 MiB".
 
 # How long calls and watches may take to end when the member is stopped, before they are cut. Milliseconds, 0 to

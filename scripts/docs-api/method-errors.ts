@@ -77,6 +77,8 @@ export const methodErrors: Readonly<Record<string, MethodErrors>> = {
   'Traffic.ListPolicies': { reasons: read },
   'Traffic.SetRemote': { reasons: administration },
   'Traffic.ListRemotes': { reasons: [] },
+  'Traffic.ReportCalls': { reasons: [] },
+  'Traffic.GetMap': { reasons: [], note: 'A member that does not answer is no error: it is named.' },
   'Traffic.ListWatchers': { reasons: ['NO_LEADER'], note: 'A member that does not answer is no error: it is named.' },
   'Traffic.ReportHealth': {
     reasons: ['UNKNOWN_INSTANCE', 'SUPERSEDED', 'NO_LEADER'],

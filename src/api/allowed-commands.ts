@@ -1,6 +1,7 @@
 import { type Access, notOwned } from '../auth/access.ts';
 import type { GuardedMethod, MethodName } from '../auth/permissions.ts';
 import { must } from '../base/assert.ts';
+import { RollcallError } from '../base/errors.ts';
 import type { Replica } from '../replica/types.ts';
 import type { Command, CommandBody, CommandResult, InstanceName, Refusal } from '../state-machine/types.ts';
 import { needFeature } from './caught-up.ts';
@@ -59,12 +60,12 @@ export async function executeAllowed(
   replica: Replica,
   { body, caller, reason, requestId, subject = subjectOf(body) }: CallerCommand,
 ): Promise<CommandResult> {
-  const { actor, deadlineMs, origin } = caller;
+  const { actor, origin } = caller;
   const needed = neededFeature(body, replica.state.featureLevel);
   if (needed !== undefined) await needFeature(replica, needed.field, needed.feature, needed.value);
   const allowedAt = subject && access?.check(subject.method, caller, subject.services);
   const guard = allowedAt === undefined ? {} : { allowedAt };
-  const result = await replica.execute({ actor, origin, reason, requestId, ...guard, body }, deadlineMs);
+  const result = await executeFor(caller, replica, { actor, origin, reason, requestId, ...guard, body });
   if (subject !== undefined && subject.target !== '' && result.kind !== 'refused') {
     const { method, target } = subject;
     access?.changed({ method, actor, origin, target, revision: result.revision, reason });
@@ -72,7 +73,24 @@ export async function executeAllowed(
   return result;
 }
 
-/** The same, again if rights have changed meanwhile. Rejects with the error of what apply refuses. */
+/** Executes a command before the deadline of its caller. A trace shows how long the log has taken. */
+export function executeFor(
+  { deadlineMs, span }: Caller,
+  replica: Replica,
+  command: Parameters<Replica['execute']>[0],
+): Promise<CommandResult> {
+  const part = span?.child('log');
+  const executed = replica.execute(command, deadlineMs);
+  if (part === undefined) return executed;
+  const ended = ({ revision }: CommandResult): void => {
+    part.set({ 'rollcall.revision': revision });
+    part.end();
+  };
+  executed.then(ended, (error: unknown) => part.end(error instanceof RollcallError ? error.reason : 'INTERNAL'));
+  return executed;
+}
+
+/** As `executeAllowed`, again if rights have changed meanwhile. Rejects with the error of what apply refuses. */
 export async function writeAllowed(
   access: Access | undefined,
   replica: Replica,

@@ -105,6 +105,16 @@ export const apiBounds = {
   /** The same, by service and what was asked for. */
   decodedSetsMax: 1_000,
   watchersPerMemberMax: 1_000,
+  /** Of one answer. */
+  mapArrowsMax: 10_000,
+  /** Digests of calls: of one report, and of all that a member keeps. */
+  mapDigestsPerReportMax: 1_000,
+  mapDigestsMax: 100_000,
+  /** Programs report so often, or so much less often that a member gets no more reports a second. */
+  mapReportMsMin: 5_000,
+  mapReportsPerSecond: 200,
+  /** Connections whose last renewal a member remembers, to name them on the map. */
+  mapRenewersMax: 50_000,
   drainTtlMsMin: 1_000,
   drainTtlMsMax: 31_536_000_000,
   /** Of a cluster: each change of an instance looks through those of its service. */

@@ -13,7 +13,7 @@ import {
 } from '../state-machine/drain-table.ts';
 import type { Registry, ServiceName } from '../state-machine/interfaces.ts';
 import { placeOf, specOf } from '../state-machine/view-codec.ts';
-import { serviceTarget, writeAllowed } from './allowed-commands.ts';
+import { executeFor, serviceTarget, writeAllowed } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { checkCaughtUp, needFeature } from './caught-up.ts';
 import { hasNewName, underscore } from './needed-feature.ts';
@@ -38,7 +38,7 @@ export async function changeDrain(
   caller: Caller,
 ): Promise<DrainChange> {
   const { reason, selector } = request;
-  const { actor, deadlineMs, origin } = caller;
+  const { actor, origin } = caller;
   const service = { namespace: request.namespace, service: request.service };
   const isPut = 'ttlMs' in request;
   const method = isPut ? 'Drain' : 'Undrain';
@@ -58,7 +58,7 @@ export async function changeDrain(
   });
   if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
   const { revision } = await markDrained(
-    (body) => replica.execute({ actor, origin, reason, requestId: '', body }, deadlineMs),
+    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
     service,
   );
   return { existed: decodeDrainResult(result.result).outcome === 'changed', revision };

@@ -64,6 +64,10 @@ export class HubSession implements SessionCall {
     this.#guard(this.#open(request));
   }
 
+  get caller(): Caller {
+    return this.#options.caller;
+  }
+
   get full(): boolean {
     if (this.#writes.length >= apiBounds.sessionWritesQueuedMax) return true;
     return this.#writes.length > 0 && this.#options.slots.full;

@@ -15,7 +15,7 @@ import {
   type PolicyRecord,
   policyTableName,
 } from '../state-machine/policy-table.ts';
-import { serviceTarget, writeAllowed } from './allowed-commands.ts';
+import { executeFor, serviceTarget, writeAllowed } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { checkCaughtUp, needFeature } from './caught-up.ts';
 import { tableChange } from './table-change.ts';
@@ -29,7 +29,7 @@ export async function changePolicy(
   caller: Caller,
 ): Promise<{ readonly existed: boolean; readonly revision: number }> {
   const { namespace, policy, reason, service } = request;
-  const { actor, deadlineMs, origin } = caller;
+  const { actor, origin } = caller;
   await needFeature(replica, policy.kind, 'policies');
   if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
   const isRemote = policy.kind === 'remote';
@@ -49,7 +49,7 @@ export async function changePolicy(
   const { existed } = decodePolicyResult(result.result);
   if (policy.kind !== 'route') return { existed, revision: result.revision };
   const { revision } = await markDrained(
-    (body) => replica.execute({ actor, origin, reason, requestId: '', body }, deadlineMs),
+    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
     request,
   );
   return { existed, revision };

@@ -68,6 +68,8 @@ export interface RegistryApiOptions {
   readonly sessions: SessionOpener;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
+  /** A caller has asked to renew this lease. Default: nobody is told. */
+  readonly onRenewal?: (caller: Caller, leaseId: number) => void;
   /** Default 1,000. The hub's limit for one stream must not be lower. */
   readonly watchesPerConnectionMax?: number;
 }
@@ -83,6 +85,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   readonly #hub: WatchHub;
   readonly #elsewhere: WatchSessionOptions['elsewhere'];
   readonly #admission: Admission;
+  readonly #onRenewal: RegistryApiOptions['onRenewal'];
   readonly #sessions: SessionOpener;
   readonly #access: Access | undefined;
   readonly #rooms: WatchRooms;
@@ -92,6 +95,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     this.#hub = options.hub;
     this.#elsewhere = options.elsewhere;
     this.#admission = options.admission;
+    this.#onRenewal = options.onRenewal;
     this.#sessions = options.sessions;
     this.#access = options.access;
     this.#rooms = new WatchRooms(options.watchesPerConnectionMax ?? watchBounds.watchesPerStreamMax);
@@ -181,6 +185,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
 
   renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewAnswer[]> {
     return this.#admission.run('renewal', caller, async () => {
+      this.#onRenewal?.(caller, leaseIds[0] ?? 0);
       if (this.#access === undefined || this.#access.enforcement === 'off') return this.#replica.renew(leaseIds);
       return this.#renewOwn(this.#access, leaseIds, caller);
     });

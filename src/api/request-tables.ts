@@ -35,6 +35,7 @@ export const tables = requestTables({
   },
   KeepAliveRequest: { lease_ids: apiBounds.leaseIdsMax },
   MetadataCondition: { values: apiBounds.filterValuesMax },
+  ReportCallsRequest: { digests: apiBounds.mapDigestsPerReportMax },
   Role: { rules: accessBounds.rulesMax, identities: accessBounds.identitiesMax },
   Route: { shares: policyBounds.sharesMax },
   Rule: { verbs: Verb.length },

@@ -6,6 +6,7 @@ import type { Replica } from '../replica/types.ts';
 import type { SessionChange } from '../state-machine/types.ts';
 import { apiBounds } from './bounds.ts';
 import { HubSession } from './hub-session.ts';
+import type { LeaseHolder } from './map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';
 import { SessionSlots } from './session-slots.ts';
 import type { Caller, SessionCall, SessionOpenRequest, SessionSink } from './types.ts';
@@ -47,6 +48,12 @@ export class SessionHub {
   /** Streams that are open, attached or not yet. */
   get streams(): number {
     return this.#streams.size;
+  }
+
+  /** The connection of each session. */
+  *holders(): Generator<LeaseHolder, void, undefined> {
+    for (const [leaseId, { caller }] of this.#attached)
+      yield { identity: caller.actor, origin: caller.origin, leaseId };
   }
 
   /** @throws RollcallError OVERLOADED above `streamsMax` */

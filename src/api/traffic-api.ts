@@ -1,6 +1,7 @@
 import type { Access } from '../auth/access.ts';
 import type { GuardedMethod } from '../auth/permissions.ts';
 import { chooseInstances } from '../base/choose-instances.ts';
+import type { Clock } from '../base/clock.ts';
 import { invalidField } from '../base/errors.ts';
 import { calledNow } from '../base/fallback.ts';
 import type { Random } from '../base/random.ts';
@@ -12,12 +13,15 @@ import type { ServiceName } from '../state-machine/interfaces.ts';
 import type { Admission } from './admission.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
+import { CallMap } from './call-map.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
 import { answerForExplanations, explainInstances } from './explain.ts';
 import { needFeature } from './caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from './fresh-state.ts';
 import { answerForWatchers, listWatchers } from './list-watchers.ts';
+import type { LocalCallers } from './local-callers.ts';
+import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { assertKnown } from './remote-watches.ts';
@@ -53,6 +57,8 @@ export interface TrafficApiOptions {
   /** What this member checks. */
   readonly checks: ChecksReport;
   readonly reports: HealthReports;
+  readonly callers: LocalCallers;
+  readonly clock: Clock;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
 }
@@ -60,16 +66,20 @@ export interface TrafficApiOptions {
 /** Views of one answer to Explain. The rest of `pageBytesMax` is for what the members and operators say of them. */
 const explainedBytesMax = apiBounds.pageBytesMax / 2;
 const linearizable: Freshness = { consistency: 'linearizable', minRevision: 0 };
+const stale: Freshness = { consistency: 'stale', minRevision: 0 };
+const noService: ServiceName = { namespace: '', service: '' };
 
 /** Says which instances can be called, and lets operators change that. */
 export class ReplicatedTrafficApi implements TrafficApi {
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
+  readonly #map: CallMap;
 
   constructor(options: TrafficApiOptions) {
     const { checks, hub, replica } = options;
     this.#options = options;
     this.#watchers = [hub];
+    this.#map = new CallMap(replica, options.callers, options.clock);
     answerForWatchers(replica, this.#watchers);
     answerForExplanations(replica, checks);
   }
@@ -171,19 +181,13 @@ export class ReplicatedTrafficApi implements TrafficApi {
   listRemotes(_request: void, caller: Caller): Promise<ListRemotesAnswer> {
     const { access, clusters, replica } = this.#options;
     const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
-    return this.#read(
-      'ListRemotes',
-      { namespace: '', service: '' },
-      { consistency: 'stale', minRevision: 0 },
-      caller,
-      () => {
-        const { remoteListedMax } = apiBounds;
-        const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
-        const active = activeFallbacks(clusters, seen).slice(0, remoteListedMax);
-        const remotes = seen.map((report) => ({ ...report, services: report.services.slice(0, remoteListedMax) }));
-        return { header: readHeader(replica, 'stale'), clusterName: clusters.name, remotes, active };
-      },
-    );
+    return this.#read('ListRemotes', noService, stale, caller, () => {
+      const { remoteListedMax } = apiBounds;
+      const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
+      const active = activeFallbacks(clusters, seen).slice(0, remoteListedMax);
+      const remotes = seen.map((report) => ({ ...report, services: report.services.slice(0, remoteListedMax) }));
+      return { header: readHeader(replica, 'stale'), clusterName: clusters.name, remotes, active };
+    });
   }
 
   listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer> {
@@ -198,6 +202,21 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const { replica } = this.#options;
     return this.#read('ListWatchers', request, linearizable, caller, async () => {
       return { header: readHeader(replica, 'linearizable'), ...(await listWatchers(replica, request)) };
+    });
+  }
+
+  reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number> {
+    return this.#read('ReportCalls', noService, stale, caller, () => this.#options.callers.report(request, caller));
+  }
+
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer> {
+    const { access, replica } = this.#options;
+    return this.#read('GetMap', request, stale, caller, async () => {
+      // Older members do not know the question.
+      await needFeature(replica, 'service', 'policies', 'asks for the map');
+      const name = request.service === '' ? '' : serviceTarget(request);
+      const found = await this.#map.read(name, (target) => access?.sees(caller, target) ?? true);
+      return { header: readHeader(replica, 'stale'), ...found };
     });
   }
 

@@ -4,6 +4,7 @@ import type { Drain, DrainSelector } from '../state-machine/condition-codec.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../state-machine/policy-table.ts';
 import type { Freshness } from './fresh-state.ts';
+import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header } from './types.ts';
 
@@ -173,6 +174,9 @@ export interface TrafficApi {
   setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
   listRemotes(request: void, caller: Caller): Promise<ListRemotesAnswer>;
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
+  /** Resolves with the time after which the program is to report again. */
+  reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer>;
   /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number>;
 }

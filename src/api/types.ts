@@ -1,6 +1,7 @@
 import type { MembershipOrder, RecordedMember, RecordedMembership } from '../replica/membership/cluster-admin.ts';
 import type { BackupPart, ReplicaStatus } from '../replica/types.ts';
 import type { Identity } from '../auth/identity.ts';
+import type { CallSpan } from '../base/call-span.ts';
 import type { RollcallError } from '../base/errors.ts';
 import type { Uint64 } from '../base/wire-writer.ts';
 import type { ViewMatcher } from '../filter/types.ts';
@@ -27,6 +28,8 @@ export interface Caller extends Identity {
   readonly deadlineMs?: number | undefined;
   /** The caller's address for other machines, if the member can see it. */
   readonly address?: string | undefined;
+  /** Of a call that is traced. */
+  readonly span?: CallSpan | undefined;
 }
 
 /**

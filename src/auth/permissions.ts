@@ -59,6 +59,10 @@ export const permissions = {
   ListRemotes: { on: 'some', verb: 'read' },
   ListWatchers: { on: 'each', verb: 'read' },
   ReportHealth: { on: 'each', verb: 'register' },
+  /** Only digests of services that the caller may read count. */
+  ReportCalls: { on: 'some', verb: 'read' },
+  /** Without a service, it has what the caller may read. */
+  GetMap: { on: 'each', verb: 'read' },
   Status: { on: 'some', verb: 'read' },
   ListMembers: { on: 'some', verb: 'read' },
   AddMember: { on: 'all', verb: 'operate' },

@@ -41,6 +41,8 @@ export interface Target {
 export interface Outcome {
   /** The instance was not reached or could not answer, so that other callers should avoid it. */
   readonly failed?: boolean;
+  /** It has answered with an error of its own, such as 500. Only the map counts that. */
+  readonly erred?: boolean;
   /** What the server said about its load. */
   readonly load?: LoadReport | undefined;
 }
@@ -83,6 +85,7 @@ export class Balancer<T extends Target> {
   #sharesUntilMs = 0;
   /** Made when a call has a key, until the next update. */
   #ring: HashRing<Server<T>> | undefined;
+  #avoided: readonly T[] = [];
   #nearRegistered = 0;
   #turn = 0;
   #calls = 0;
@@ -136,9 +139,9 @@ export class Balancer<T extends Target> {
   }
 
   /** Instances that get no calls because calls to them have failed. */
-  avoided(nowMs: number): number {
+  avoided(nowMs: number): readonly T[] {
     if (nowMs >= this.#sharesUntilMs) this.#share(nowMs);
-    return this.#order.filter(({ avoidedUntilMs, isOpen }) => !isOpen && avoidedUntilMs > nowMs).length;
+    return this.#avoided;
   }
 
   /** A call to the instance begins. */
@@ -223,6 +226,7 @@ export class Balancer<T extends Target> {
     });
     const near = shares.filter(({ isNear }) => isNear).length;
     this.#open = open;
+    this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
     this.#shares = sharesOf(shares, nearPart(near, Math.max(near, this.#nearRegistered)));
     this.#sharesUntilMs = isMoving ? nowMs + shareAgeMsMax : Number.POSITIVE_INFINITY;
     for (const { avoidedUntilMs } of this.#order) {

@@ -71,8 +71,13 @@ export class RoutedBalancer<T extends Target> {
     return undefined;
   }
 
-  avoided(nowMs: number): number {
-    return this.#lanes.reduce((sum, { balancer }) => sum + balancer.avoided(nowMs), 0);
+  avoided(nowMs: number): readonly T[] {
+    let all: readonly T[] = [];
+    for (const { balancer } of this.#lanes) {
+      const some = balancer.avoided(nowMs);
+      all = all.length === 0 ? some : all.concat(some);
+    }
+    return all;
   }
 
   started(id: string): void {

@@ -2,6 +2,8 @@
 export interface CallFailure {
   readonly what: string;
   readonly next: string;
+  /** Of the error, or its name: for traces. */
+  readonly code: string;
 }
 
 const otherProtocol = 'register the port with the protocol that it speaks';
@@ -45,7 +47,8 @@ export function callFailure(error: unknown): CallFailure {
   const { code, errors, message = '', name } = Object(error) as Partial<AggregateError> & { readonly code?: unknown };
   // A name with several addresses fails with an error for each.
   if (errors?.[0] !== undefined) return callFailure(errors[0]);
-  const key = typeof code === 'string' ? code : (name ?? '');
+  const key = typeof code === 'string' ? code : (name ?? 'Error');
   const [, what, next] = failures.find(([pattern]) => pattern.test(key)) ?? [];
-  return what && next ? { what: `${what} (${key})`, next } : { what: message, next: 'look at the log of the instance' };
+  if (what && next) return { what: `${what} (${key})`, next, code: key };
+  return { what: message, next: 'look at the log of the instance', code: key };
 }

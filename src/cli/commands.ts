@@ -9,6 +9,7 @@ import { addDeregisterCommand } from './registry/deregister-command.ts';
 import { addDevCommand } from './serve/dev-command.ts';
 import { addDrainCommand } from './registry/drain-command.ts';
 import { addExplainCommand } from './registry/explain-command.ts';
+import { addMapCommand } from './registry/map-command.ts';
 import { addTraceCommand } from './registry/trace-command.ts';
 import { addFallbackCommand } from './registry/fallback-command.ts';
 import { addRemoteCommand } from './cluster/remote-command.ts';
@@ -56,6 +57,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>
     resolve: addResolveCommand,
     explain: addExplainCommand,
     trace: addTraceCommand,
+    map: addMapCommand,
     drain: addDrainCommand,
     route: addRouteCommand,
     fallback: addFallbackCommand,

@@ -249,6 +249,9 @@ export const checkArguments = {
     tls: objectOf({ ca: text, certificate: text, key: text }),
     token: secret,
     tokenFile: text,
+    openTelemetry: anything,
+    serviceName: text,
+    reportCalls: flag,
   }),
   register: objectOf({ instance: registration, lifetime, ...conditions, signal }, 'instance', 'lifetime'),
   batchRegister: objectOf(
@@ -338,6 +341,7 @@ export const checkArguments = {
   remote: objectOf({ servers: texts, ca: text, gateway: text }, 'servers'),
   setRemote: objectOf({ reason: text, signal }),
   listPolicies: objectOf({ ...reading, service: text, history: flag }),
+  map: objectOf({ namespace: text, service: text, signal }),
   listWatchers: objectOf({ namespace: text, behindRevision: whole, signal }),
   reportHealth: objectOf({ ...key, failing: flag, incarnation: whole, signal }, 'service', 'id'),
   list: objectOf(reading),

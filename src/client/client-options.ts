@@ -4,6 +4,7 @@ import type { Connect } from './connection/channel.ts';
 import type { ClientError } from './client-error.ts';
 import type { ClientTls } from './connection/client-tls.ts';
 import type { LeaseListener } from './leases/lease-keeper.ts';
+import type { OpenTelemetryModule } from './tracing/client-spans.ts';
 import type { CallOptions } from './types.ts';
 
 export interface ClientOptions {
@@ -37,6 +38,18 @@ export interface ClientOptions {
   readonly failFast?: boolean | undefined;
   /** Called after a failed attempt, before the next: with the most informative error and the elapsed time, ms. */
   readonly onRetry?: ((error: ClientError, elapsedMs: number) => void) | undefined;
+  /**
+   * Traces calls with the SDK of your program: `import * as openTelemetry from '@opentelemetry/api'`. Default: calls
+   * are not traced.
+   */
+  readonly openTelemetry?: OpenTelemetryModule | undefined;
+  /**
+   * The name of this program on the map: `checkout` or `shop/checkout`. Default: the service of `rollcall run`, else
+   * the first one that this client registers.
+   */
+  readonly serviceName?: string | undefined;
+  /** Tell the map how often this program calls each service, and how the calls end. Default true. */
+  readonly reportCalls?: boolean | undefined;
   /** Default: the clock and randomness of the system. */
   readonly clock?: Clock | undefined;
   readonly random?: Random | undefined;

@@ -35,7 +35,7 @@ import { clientLimits } from './limits.ts';
 import type { ListLocksOptions, Lock, LockOptions, LocksListed } from './locks/lock-types.ts';
 import { Locks } from './locks/locks.ts';
 import { PooledMember, MemberPool } from './connection/member-pool.ts';
-import type { MethodName } from './connection/methods.ts';
+import { type MethodName, methods } from './connection/methods.ts';
 import {
   deregisterInstance,
   registerBatch,
@@ -49,6 +49,9 @@ import { ServiceResolver } from './resolve/service-resolver.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
+import { CallReporter } from './tracing/call-reporter.ts';
+import { ClientSpans, endRegistrySpan } from './tracing/client-spans.ts';
+import { readMap } from './traffic/call-map.ts';
 import { listPolicies, setPolicy } from './traffic/policies.ts';
 import { listRemotes, setRemote } from './traffic/remotes.ts';
 import * as traffic from './traffic/traffic.ts';
@@ -87,6 +90,8 @@ export class RollcallClient {
   readonly #sessions: Sessions;
   readonly #locks: Locks;
   readonly #fetched: KeptResolvers;
+  readonly #spans: ClientSpans | undefined;
+  readonly #reporter: CallReporter | undefined;
   #closed = false;
 
   /** @throws ClientError INVALID_FIELD for an invalid address or time. */
@@ -111,7 +116,12 @@ export class RollcallClient {
     const { sessionStreamsPerConnection } = clientLimits;
     const routes = addresses.map((each) => new StreamLanes(each, sessionStreamsPerConnection, connect));
     const pool = (this.#pool = new MemberPool(addresses, connect));
-    this.#sessions = new Sessions({ routes, spread, failFast, callTimeoutMs, clock, random });
+    const { openTelemetry, reportCalls = true, serviceName } = options;
+    this.#spans = openTelemetry && new ClientSpans(openTelemetry, clock);
+    const reporter = new CallReporter({ serviceName, clock, send: (report) => this.#report(report) });
+    this.#reporter = reportCalls ? reporter : undefined;
+    const onRegistered = reporter.registered.bind(reporter);
+    this.#sessions = new Sessions({ routes, spread, failFast, callTimeoutMs, clock, random, onRegistered });
     const writes = (this.#writes = new RepeatableWrites((...call) => this.#call(...call), random));
     this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
     const { onRetry } = options;
@@ -136,13 +146,17 @@ export class RollcallClient {
   }
 
   /** Registers an instance, and takes over its id if necessary. Resolves once that is on a majority of disks. */
-  register(options: types.RegistrationOptions): Promise<types.Registered> {
-    return registerInstance(this.#writes, options);
+  async register(options: types.RegistrationOptions): Promise<types.Registered> {
+    const registered = await registerInstance(this.#writes, options);
+    this.#reporter?.registered(options.instance);
+    return registered;
   }
 
   /** Registers many instances: all of them at one revision, or none. */
-  batchRegister(options: types.BatchRegisterOptions): Promise<types.BatchRegistered> {
-    return registerBatch(this.#writes, options);
+  async batchRegister(options: types.BatchRegisterOptions): Promise<types.BatchRegistered> {
+    const registered = await registerBatch(this.#writes, options);
+    this.#reporter?.registered(options.instances[0]);
+    return registered;
   }
 
   /** Replaces the spec of one incarnation; SUPERSEDED if the id has been registered again since. */
@@ -269,6 +283,11 @@ export class RollcallClient {
     return traffic.listWatchers((...call) => this.#call(...call), service, options);
   }
 
+  /** Who calls whom, how often and how well. With `service`: only its callers, and what it calls. */
+  async map(options: types.MapOptions = {}): Promise<types.MapRead> {
+    return readMap((...call) => this.#call(...call), options);
+  }
+
   /** Reports for an instance with a check of the kind `ttl` that it works, or that it does not. */
   async reportHealth(options: types.ReportHealthOptions): Promise<types.HealthReported> {
     return traffic.reportHealth((...call) => this.#call(...call), options);
@@ -341,7 +360,8 @@ export class RollcallClient {
    */
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
     const watchSet = (wanted: types.WatchedSetOptions): WatchedSet => this.watchSet(wanted);
-    return new ServiceResolver(service, options, { watchSet, clock: this.#clock, random: this.#random });
+    const parts = { watchSet, clock: this.#clock, random: this.#random, spans: this.#spans, reporter: this.#reporter };
+    return new ServiceResolver(service, options, parts);
   }
 
   /**
@@ -388,6 +408,7 @@ export class RollcallClient {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#reporter?.close();
     this.#keepers.close();
     this.#locks.close();
     this.#sessions.abandon();
@@ -403,7 +424,22 @@ export class RollcallClient {
   }
 
   async #call<M extends MethodName>(method: M, request: RequestOf<M>, kind: CallKind): Promise<AnswerOf<M>> {
-    const bytes = await this.#calls.run(method, requestBytes(method, request), kind);
-    return answerIn(method, bytes, 'a member', kind.write);
+    const span = this.#spans?.continued(methods[method].slice(1));
+    try {
+      const bytes = await this.#calls.run(method, requestBytes(method, request), kind, span);
+      const answer = answerIn(method, bytes, 'a member', kind.write);
+      if (span?.isRecording) endRegistrySpan(span, method, answer);
+      return answer;
+    } catch (error) {
+      if (span?.isRecording) endRegistrySpan(span, method, error);
+      throw error;
+    }
+  }
+
+  async #report(report: RequestOf<'reportCalls'>): Promise<AnswerOf<'reportCalls'>> {
+    const member = this.#pool.current;
+    const limits = { timeoutMs: this.#attemptTimeoutMs, signal: undefined };
+    const bytes = await this.#calls.once(member, 'reportCalls', requestBytes('reportCalls', report), limits);
+    return answerIn('reportCalls', bytes, member.address);
   }
 }

@@ -16,6 +16,7 @@ export type * from './locks/lock-types.ts';
 export type * from './resolve/resolver-types.ts';
 export type { ServiceResolver } from './resolve/service-resolver.ts';
 export type * from './session/session-types.ts';
+export type { OpenTelemetryModule } from './tracing/client-spans.ts';
 export type * from './types.ts';
 export type { Watch } from './watch/watch.ts';
 export type { WatchedSet } from './watch/watched-set.ts';

@@ -34,6 +34,12 @@ export const clientLimits = {
   /** Pages of one answer. */
   pagesMax: 10_000,
 
+  /** From the first call to a service until the map is told. */
+  firstCallReportMs: 1_000,
+  /** Between later reports; the member chooses. */
+  callReportMsMin: 5_000,
+  callReportMsMax: 300_000,
+
   /** A backup ends if its member sends nothing for so long. Above the time that a member may take to begin. */
   backupSilenceMs: 30_000,
 

@@ -5,6 +5,7 @@ import type { HealthCheck, InstanceCondition } from './traffic/traffic-types.ts'
 
 export type * from './admin/access-types.ts';
 export type * from './admin/cluster-types.ts';
+export type * from './traffic/map-types.ts';
 export type * from './traffic/policy-types.ts';
 export type * from './traffic/remote-types.ts';
 export type * from './traffic/traffic-types.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { CallReport } from './gateway-server.ts';
+import type { CallReport } from './call-record.ts';
 
 const gatherMs = 100;
 

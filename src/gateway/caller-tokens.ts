@@ -16,7 +16,7 @@ export async function openCallers(
 ): Promise<CallerTokens> {
   const { clock } = options;
   const callerOf = (name: string, callsPerSecond = 0): [string, Caller] => {
-    return [name, { name, gate: new RateLimit(callsPerSecond || Infinity, clock) }];
+    return [name, { name, hasToken: true, gate: new RateLimit(callsPerSecond || Infinity, clock) }];
   };
   const named = new Map(Object.entries(settings).map(([name, { callsPerSecond }]) => callerOf(name, callsPerSecond)));
   const read = async (): Promise<readonly (readonly [token: string, name: string])[]> => {
@@ -27,7 +27,8 @@ export async function openCallers(
   };
   const files = await RereadFiles.open({ ...options, read });
   const byToken = () => new Map(files.content.map(([token, name]) => [token, must(named.get(name), name)]));
-  const callers = new KnownCallers(byToken(), anonymous ? callerOf('anonymous')[1] : undefined);
+  const stranger = { ...callerOf('anonymous')[1], hasToken: false };
+  const callers = new KnownCallers(byToken(), anonymous ? stranger : undefined);
   files.onChange(() => callers.replace(byToken()));
   return { callers, files };
 }

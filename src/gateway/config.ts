@@ -17,6 +17,7 @@ import {
   wholeNumber,
 } from '../server/config-fields.ts';
 import { type Environment, expandPath } from '../server/data-directory.ts';
+import { tracingSchema } from '../server/tracing-config.ts';
 
 const example = 'cluster-configs/gateway.yaml';
 const rateMax = 1_000_000;
@@ -53,6 +54,7 @@ export const gatewaySchema = z.strictObject({
   allowedOrigins: z.array(origin, 'write a list of origins, such as ["https://shop.example.com"]').default([]),
   callers: z.record(z.string(), z.strictObject({ tokenFile: file(), callsPerSecond: rate() })).default({}),
   remotes: z.record(z.string(), z.strictObject({ tokenFile: file(), ca: file().default('') })).default({}),
+  tracing: tracingSchema,
   anonymous: flag().default(false),
   services: z.record(
     z.string(),

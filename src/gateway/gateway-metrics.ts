@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { CallReport, ServedService } from './gateway-server.ts';
+import type { CallReport } from './call-record.ts';
+import type { ServedService } from './gateway-server.ts';
 
 const buckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
@@ -18,6 +19,12 @@ export class GatewayMetrics {
     help: 'From the head of a call to the end of its answer.',
     labelNames: ['service'],
     buckets,
+    registers: [this.#registry],
+  });
+  readonly droppedSpans = new Counter({
+    name: 'rollcall_gateway_dropped_spans_total',
+    help: 'Spans that the collector does not get: above the rate, in a full queue, or because the collector fails.',
+    labelNames: ['cause'],
     registers: [this.#registry],
   });
 

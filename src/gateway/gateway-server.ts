@@ -8,11 +8,11 @@ import {
 } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { must } from '../base/assert.ts';
-import type { Clock } from '../base/clock.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { Network } from '../health/targets.ts';
 import type { Caller, KnownCallers, RateLimit } from './known-callers.ts';
+import { CallRecord, type CallRecordOptions } from './call-record.ts';
 import { admitPage } from './cors.ts';
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from './headers.ts';
 import { type CalledService, type HttpCall, HttpForwarder } from './http-forwarder.ts';
@@ -29,21 +29,6 @@ export interface ServedService extends CalledService {
   readonly gate: RateLimit;
   /** What its instances get as `Host`; '': their address. */
   readonly host: string;
-}
-
-/** A call that has ended, for the access log and the metrics. */
-export interface CallReport {
-  /** '': none that the gateway serves. */
-  readonly service: string;
-  /** '': the gateway does not know the caller. */
-  readonly caller: string;
-  readonly method: string;
-  readonly path: string;
-  /** Of HTTP; for gRPC the one that says the same. */
-  readonly status: number;
-  readonly durationMs: number;
-  /** What the gateway has told the caller in place of an answer. */
-  readonly problem: string | undefined;
 }
 
 export interface PlainCall {
@@ -74,7 +59,7 @@ export interface PlainForward {
   readonly path: string;
 }
 
-export interface GatewayServerOptions {
+export interface GatewayServerOptions extends CallRecordOptions {
   readonly services: ReadonlyMap<string, ServedService>;
   readonly callers: KnownCallers;
   /** Answers the routes of the gateway itself. Rejects with Problem or ClientError. */
@@ -87,8 +72,6 @@ export interface GatewayServerOptions {
   readonly trustedProxies: readonly Network[];
   /** Of pages that may call. */
   readonly allowedOrigins: readonly string[];
-  readonly clock: Clock;
-  readonly onCall: (report: CallReport) => void;
   /** An error that nobody expected. */
   readonly onFault: (error: unknown) => void;
 }
@@ -140,20 +123,20 @@ export class GatewayServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const report = this.reporter(request);
+    const report = this.recordOf(request);
     const { allowedOrigins, clock } = this.#options;
     try {
       if (admitPage(request, response, allowedOrigins)) return report.end(response.statusCode);
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
-      report.caller = this.callerOf(request).name;
+      report.admit(this.callerOf(request));
       if ('route' in target) {
         await this.#answerPlain({ ...target, request, response }, report);
       } else {
         const service = this.serviceOf(target.service, report);
-        await this.#forward({ ...this.#forwarded(target), service, request, response });
+        await this.#forward({ ...this.#forwarded(target), service, request, response, span: report.span });
       }
     } catch (error) {
-      const problem = (report.problem = this.problemOf(error));
+      const problem = report.refuse(this.problemOf(error));
       endConnectionAfter({ request, response, clock });
       sendProblem(response, problem);
     }
@@ -161,7 +144,7 @@ export class GatewayServer {
     report.end(response.headersSent ? response.statusCode : httpStatuses.CANCELLED);
   }
 
-  async #answerPlain(call: Omit<PlainCall, 'enter' | 'forwarded'>, report: Reporter): Promise<void> {
+  async #answerPlain(call: Omit<PlainCall, 'enter' | 'forwarded'>, report: CallRecord): Promise<void> {
     const { request, response } = call;
     // A service whose name is that of a plain route is there as well.
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
@@ -173,7 +156,7 @@ export class GatewayServer {
     }
     const { path, resolver } = answer;
     const service = { ...must(this.#options.services.get(answer.service), answer.service), resolver };
-    await this.#forward({ ...forwarded(answer.service), path, service, request, response });
+    await this.#forward({ ...forwarded(answer.service), path, service, request, response, span: report.span });
   }
 
   #forward(call: HttpCall): Promise<void> {
@@ -193,17 +176,17 @@ export class GatewayServer {
       this.#serve.call(this.server, socket);
       return;
     }
-    const report = this.reporter(request);
+    const report = this.recordOf(request);
     socket.on('error', () => socket.destroy());
     try {
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
-      report.caller = this.callerOf(request).name;
+      report.admit(this.callerOf(request), true);
       if ('route' in target) throw new Problem(400, `/${target.route} takes no upgrade; ask for /SERVICE/path`);
       const service = this.serviceOf(target.service, report);
       const { clock } = this.#options;
       report.end(await forwardUpgrade({ ...this.#forwarded(target), service, request, socket, head, clock }));
     } catch (error) {
-      const { headers, message, status } = (report.problem = this.problemOf(error));
+      const { headers, message, status } = report.refuse(this.problemOf(error));
       const all = { ...headers, 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
       const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
       socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${message}\n`);
@@ -230,7 +213,7 @@ export class GatewayServer {
   }
 
   /** @throws Problem */
-  serviceOf(name: string, report: Reporter): ServedService {
+  serviceOf(name: string, report: CallRecord): ServedService {
     const service = this.#options.services.get(name);
     if (service === undefined) {
       if (['healthz', 'livez', 'metrics'].includes(name)) {
@@ -249,33 +232,12 @@ export class GatewayServer {
     return { path, prefix, isSecure, pseudonym, host, trustedProxies, isServed: (name) => services.has(name) };
   }
 
-  reporter({ method = '', url = '' }: Pick<IncomingMessage, 'method' | 'url'>): Reporter {
-    const { clock, onCall } = this.#options;
-    const beganMs = clock.monotonicMs();
-    const reporter: Reporter = {
-      service: '',
-      caller: '',
-      problem: undefined,
-      end: (status) => {
-        const { caller, problem, service } = reporter;
-        const durationMs = Math.round((clock.monotonicMs() - beganMs) * 1_000) / 1_000;
-        const [path = ''] = url.split('?', 1);
-        onCall({ service, caller, method, path, status, durationMs, problem: problem?.message });
-      },
-    };
-    return reporter;
+  recordOf(call: ConstructorParameters<typeof CallRecord>[1]): CallRecord {
+    return new CallRecord(this.#options, call);
   }
 }
 
 /** No instance has an endpoint for HTTP: calls with JSON are translated. */
 export function speaksGrpcAlone({ endpoints }: Pick<CalledService['resolver'], 'endpoints'>): boolean {
   return endpoints.length > 0 && endpoints.every(({ protocol }) => protocol === 'grpc');
-}
-
-/** Gathers what is known of a call until it ends. */
-export interface Reporter {
-  service: string;
-  caller: string;
-  problem: Problem | undefined;
-  readonly end: (status: number) => void;
 }

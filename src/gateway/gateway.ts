@@ -2,6 +2,7 @@ import type { FileRegistry } from '@bufbuild/protobuf';
 import type { EventEmitter } from 'node:events';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
+import { hostname } from 'node:os';
 import { RetryBudget } from '../balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
 import { FileError } from '../base/file-text.ts';
@@ -10,12 +11,14 @@ import { RollcallClient } from '../client/client.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { HttpServer } from '../http/http-server.ts';
 import { operatingRoutes } from '../http/operating-routes.ts';
+import type { SpanExport } from '../telemetry/span-export.ts';
 import { openCallers } from './caller-tokens.ts';
 import { RateLimit } from './known-callers.ts';
 import { type CertificateFiles, openCertificate } from './certificate-files.ts';
 import type { GatewayConfig } from './config.ts';
 import { openDoor } from './door.ts';
-import { type CallReport, GatewayServer, type ServedService } from './gateway-server.ts';
+import type { CallReport } from './call-record.ts';
+import { GatewayServer, type ServedService } from './gateway-server.ts';
 import { type FarLegOf, openFarGateways } from './far-gateways.ts';
 import { GatewayMetrics } from './gateway-metrics.ts';
 import { GrpcCalls } from './grpc-calls.ts';
@@ -27,6 +30,7 @@ import { resolverOptions } from './selection.ts';
 
 /** How long a gateway that starts waits for the registry. */
 const knownMsMax = 3_000;
+const spansGraceMs = 1_000;
 
 export interface GatewayOptions {
   readonly config: GatewayConfig;
@@ -36,6 +40,8 @@ export interface GatewayOptions {
   readonly onFault: (error: unknown) => void;
   /** A changed file cannot be used, so its former content still counts. */
   readonly onRefused: (error: unknown) => void;
+  /** The collector of spans fails. Default: nobody is told. */
+  readonly onWarning?: (message: string, error: unknown) => void;
 }
 
 export interface GatewayPorts {
@@ -53,6 +59,7 @@ export class Gateway {
   readonly #files: { close(): void }[] = [];
   #server: GatewayServer | undefined;
   #http: HttpServer | undefined;
+  #spans: SpanExport | undefined;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
@@ -60,6 +67,7 @@ export class Gateway {
     const tls = { ca, certificate, key };
     this.#client = new RollcallClient({
       servers,
+      serviceName: 'gateway',
       ...(ca === '' && certificate === '' ? {} : { tls }),
       ...(tokenFile === '' ? {} : { tokenFile }),
     });
@@ -92,6 +100,8 @@ export class Gateway {
       trustedProxies: config.trustedProxies,
       allowedOrigins: config.allowedOrigins,
       clock,
+      random,
+      spans: await this.#openSpans(metrics),
       onCall: (report) => {
         metrics.ended(report);
         onCall(report);
@@ -141,6 +151,22 @@ export class Gateway {
     this.#server?.close();
     for (const calls of this.#grpc.values()) calls.close();
     this.#client.close();
+    await this.#spans?.close(Math.min(graceMs, spansGraceMs));
+  }
+
+  /** Undefined: there is no collector, and the SDK is not loaded. */
+  async #openSpans(metrics: GatewayMetrics): Promise<SpanExport | undefined> {
+    const { clock, config, onWarning = () => undefined, random } = this.#options;
+    if (config.tracing.endpoint === '') return undefined;
+    const { SpanExport } = await import('../telemetry/span-export.ts');
+    return (this.#spans = new SpanExport({
+      settings: config.tracing,
+      resource: { 'service.name': 'rollcall-gateway', 'host.name': hostname() },
+      clock,
+      random,
+      onDropped: (cause, spans) => metrics.droppedSpans.inc({ cause }, spans),
+      onFailed: onWarning,
+    }));
   }
 
   /** Resolves with the port for callers. */

@@ -1,13 +1,15 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import type { Readable } from 'node:stream';
+import type { CallSpan } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import { Attempts } from '../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../client/grpc-js/load-trailer.ts';
+import { faultCodes } from '../client/grpc-js/observed-picker.ts';
 import type { PickedEndpoint, PickOptions } from '../client/resolve/resolver-types.ts';
 import type { CalledService } from './http-forwarder.ts';
 import { type InstanceConnection, InstanceConnections } from './instance-connections.ts';
-import { Problem } from './problem.ts';
+import { InstanceProblem, Problem } from './problem.ts';
 import { statusIn } from './grpc-status.ts';
 
 const { NGHTTP2_CANCEL, NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
@@ -25,6 +27,7 @@ export interface GrpcCall {
   readonly wish?: Pick<PickOptions, 'reach'>;
   /** Default: any instance of the service. */
   readonly resolver?: CalledService['resolver'];
+  readonly span?: CallSpan | undefined;
 }
 
 /** An instance has ended a call without a status. */
@@ -59,18 +62,16 @@ export class GrpcCalls {
     const { budget, name } = this.#service;
     const { resolver = this.#service.resolver } = call;
     const request = new Request(call.body);
-    const attempts = new Attempts(resolver, budget, call.wish);
+    const attempts = new Attempts(resolver, budget, call.wish, call.span);
     for (;;) {
       const server = attempts.next();
       const outcome = await this.#attempt(server, call, request);
       if (outcome instanceof GrpcAnswer) return outcome;
       if (call.signal.aborted) throw new Problem(499, 'the caller has left');
       const { error, isUntouched } = outcome;
-      if (isUntouched && request.isWhole && attempts.takeRetry()) continue;
-      if (error instanceof ResetByInstance) throw error;
-      const { address, id, port } = server;
-      const next = `\`rollcall explain ${name}\` says more`;
-      throw new Problem(503, `instance ${id} of ${name} at ${address}:${port}: ${error.message}; ${next}`);
+      const problem = new InstanceProblem(503, name, server, error);
+      if (isUntouched && request.isWhole && attempts.takeRetry(problem.code)) continue;
+      throw error instanceof ResetByInstance ? error : problem;
     }
   }
 
@@ -113,6 +114,7 @@ export class GrpcCalls {
       const load = answer.trailers?.[trailerKey];
       server.done({
         failed: !call.signal.aborted && answer.isFailure,
+        erred: faultCodes.has(Number(answer.trailers?.['grpc-status'])),
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
       });
     });

@@ -1,7 +1,8 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { httpStatuses } from '../base/http-statuses.ts';
-import type { GatewayServer, Reporter } from './gateway-server.ts';
+import type { CallRecord } from './call-record.ts';
+import type { GatewayServer } from './gateway-server.ts';
 import { type GrpcAnswer, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
 import { statusIn, statusTrailers } from './grpc-status.ts';
 import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from './headers.ts';
@@ -32,7 +33,7 @@ export class GrpcProxy {
 
   async answer(caller: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): Promise<void> {
     const { server } = this.#options;
-    const report = server.reporter({ method: 'POST', url: headers[':path'] ?? '' });
+    const report = server.recordOf({ method: 'POST', url: headers[':path'], headers });
     const left = new AbortController();
     const closed = new Promise<void>((resolve) => caller.once('close', resolve));
     void closed.then(() => left.abort());
@@ -40,7 +41,8 @@ export class GrpcProxy {
     try {
       const calls = this.#admit(headers, report);
       const call = {
-        headers: this.#headersFor(headers, raw, caller),
+        headers: { ...this.#headersFor(headers, raw, caller), ...report.span?.headers() },
+        span: report.span,
         body: caller,
         signal: left.signal,
         wish: reachOf(headers),
@@ -49,16 +51,18 @@ export class GrpcProxy {
       passOn(answer, caller);
     } catch (error) {
       if (error instanceof ResetByInstance) caller.close(error.code || NGHTTP2_INTERNAL_ERROR);
-      else refuse(caller, (report.problem = server.problemOf(error)));
+      else refuse(caller, report.refuse(server.problemOf(error)));
     }
     await closed;
-    report.end(report.problem?.status ?? httpStatuses[statusIn(answer?.trailers ?? {})?.code ?? 'CANCELLED']);
+    const { problem } = report;
+    const code = statusIn(problem ? statusTrailers(problem) : (answer?.trailers ?? {}))?.code ?? 'CANCELLED';
+    report.end(problem?.status ?? httpStatuses[code], code);
   }
 
   /** @throws Problem */
-  #admit(headers: IncomingHttpHeaders, report: Reporter): GrpcCalls {
+  #admit(headers: IncomingHttpHeaders, report: CallRecord): GrpcCalls {
     const { calls, server } = this.#options;
-    report.caller = server.callerOf({ headers }).name;
+    report.admit(server.callerOf({ headers }));
     const { ':authority': authority = '' } = headers;
     const named = headers[fromGatewayHeader] ?? headers[serviceKey];
     // Some clients add a port to any authority.

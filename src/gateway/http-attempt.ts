@@ -8,7 +8,7 @@ import { endToEnd, type Headers } from './headers.ts';
 import type { HttpCall } from './http-forwarder.ts';
 import { endConnectionAfter } from './last-answer.ts';
 import { throughGateway } from './location.ts';
-import { Problem } from './problem.ts';
+import { InstanceProblem, lateError, type Problem } from './problem.ts';
 
 /** `stale`: the instance has closed an idle connection while the call was on its way, which says nothing about it. */
 export type Outcome = 'answered' | 'again' | 'stale';
@@ -20,7 +20,7 @@ export interface AttemptOptions {
   readonly sent: Headers;
   readonly clock: Clock;
   /** Asked last, because it takes a retry out of the budget. */
-  readonly mayRetry: () => boolean;
+  readonly mayRetry: (why: string) => boolean;
   /** Whether the call that begins now has a new connection. */
   readonly takeNew: () => boolean;
   readonly resolve: (outcome: Outcome) => void;
@@ -37,6 +37,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #isLate = false;
   /** Undefined: no answer is on its way to the caller. */
   #failed: boolean | undefined;
+  #erred = false;
   #hasBody = false;
   #isOver = false;
 
@@ -54,7 +55,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#late?.cancel();
     this.#late = clock.setTimer(call.service.timeoutMs, () => {
       this.#isLate = true;
-      this.#abort(new Error('no answer in time'));
+      this.#abort(lateError());
     });
   }
 
@@ -81,12 +82,13 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { call, clock, mayRetry, resolve } = this.#options;
     const { request, response } = call;
     const failed = isUnavailable(status);
-    if (failed && this.#mayRepeat() && mayRetry()) {
+    if (failed && this.#mayRepeat() && mayRetry(`${status}`)) {
       this.#end(true);
       resolve('again');
       return;
     }
     this.#failed = failed;
+    this.#erred = status >= 500;
     const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
     if (isLast) endConnectionAfter({ request, response, clock });
     // HTTP/2 has no text beside the status.
@@ -144,11 +146,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#end(!hasLeft && !isStale);
     if (hasLeft) resolve('answered');
     else if (isStale) resolve('stale');
-    else if ((this.#upstream === undefined || this.#mayRepeat()) && mayRetry()) resolve('again');
     else {
-      const { address, id, port } = server;
-      const what = `instance ${id} of ${service.name} at ${address}:${port}: ${error.message}`;
-      reject(new Problem(this.#isLate ? 504 : 502, what));
+      const problem = new InstanceProblem(this.#isLate ? 504 : 502, service.name, server, error);
+      if ((this.#upstream === undefined || this.#mayRepeat()) && mayRetry(problem.code)) resolve('again');
+      else reject(problem);
     }
   }
 
@@ -174,7 +175,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#late?.cancel();
     this.#options.call.response.off('close', this.#closed);
     this.#options.server.cut?.removeEventListener('abort', this.#cut);
-    this.#options.server.done({ failed });
+    this.#options.server.done({ failed, erred: this.#erred });
   }
 }
 

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import { Agent, buildConnector } from 'undici';
 import type { RetryBudget } from '../balance/retries.ts';
+import type { CallSpan } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import { Attempts, type Picking } from '../client/resolve/attempts.ts';
 import { forgivingAgent } from '../client/resolve/forgiving-socket.ts';
@@ -32,6 +33,7 @@ export interface HttpCall extends Forwarded {
   readonly path: string;
   /** Whether the gateway serves a service of this name. */
   readonly isServed: (service: string) => boolean;
+  readonly span?: CallSpan | undefined;
 }
 
 /** Sends HTTP calls to instances, and answers back. Bodies are passed on as they come, in both directions. */
@@ -49,8 +51,8 @@ export class HttpForwarder {
   /** Resolves when the call has ended. Rejects with Problem as long as nothing was answered. */
   async forward(call: HttpCall): Promise<void> {
     const { budget, resolver } = call.service;
-    const attempts = new Attempts(resolver, budget, reachOf(call.request.headers));
-    const mayRetry = (): boolean => attempts.takeRetry();
+    const attempts = new Attempts(resolver, budget, reachOf(call.request.headers), call.span);
+    const mayRetry = (why: string): boolean => attempts.takeRetry(why);
     for (;;) {
       const server = attempts.next();
       const outcome = await this.#attempt(call, server, mayRetry);
@@ -79,7 +81,7 @@ export class HttpForwarder {
     return agent;
   }
 
-  #attempt(call: HttpCall, server: PickedEndpoint, mayRetry: () => boolean): Promise<Outcome> {
+  #attempt(call: HttpCall, server: PickedEndpoint, mayRetry: (why: string) => boolean): Promise<Outcome> {
     const { path, request } = call;
     const { method = 'GET' } = request;
     const { address: host, port, protocol } = server;

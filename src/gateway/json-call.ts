@@ -11,6 +11,7 @@ import {
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
 import { must } from '../base/assert.ts';
+import type { CallSpan } from '../base/call-span.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
 import { dispatchBounds } from './dispatcher.ts';
@@ -33,6 +34,7 @@ const httpOnly = ['host', 'accept', 'accept-encoding', 'content-encoding', 'cont
 /** A call with JSON, wherever its answer goes. */
 export interface JsonRequest extends SharedCall {
   readonly service: Pick<CalledService, 'name' | 'resolver'>;
+  readonly span?: CallSpan | undefined;
 }
 
 /** Of answers that are streams: a line for each message. */
@@ -88,7 +90,7 @@ export class JsonCall {
    */
   async send(message: JsonMessage, endpoint?: ResolvedEndpoint): Promise<OpenAnswer> {
     const resolver = endpoint === undefined ? this.#call.service.resolver : only(endpoint);
-    const answer = await this.#begin(message.path, [message.bytes], resolver);
+    const answer = await this.#begin(message.path, [message.bytes], resolver, this.#call.span);
     const type = message.method.methodKind === 'server_streaming' ? linesType : 'application/json';
     const bytesMax = endpoint === undefined ? messageBytesMax : dispatchBounds.answerBytesMax;
     return { status: 200, type, body: this.#messages(answer, message, bytesMax) };
@@ -119,13 +121,19 @@ export class JsonCall {
     return answers;
   };
 
-  #begin(path: string, messages: readonly Uint8Array[], resolver: CalledService['resolver']): Promise<GrpcAnswer> {
+  #begin(
+    path: string,
+    messages: readonly Uint8Array[],
+    resolver: CalledService['resolver'],
+    span?: CallSpan,
+  ): Promise<GrpcAnswer> {
     const headers = { ...metadataFor(this.#call), ':method': 'POST', ':path': path };
     return this.#service.calls.begin({
       headers,
       body: Readable.from(messages.map(framed)),
       signal: this.#signal,
       resolver,
+      span,
     });
   }
 

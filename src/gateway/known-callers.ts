@@ -1,37 +1,31 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
+import { TokenBucket } from '../base/token-bucket.ts';
 import { Problem, soon } from './problem.ts';
 
 /** Who may call, and how often. */
 export interface Caller {
   /** For the log and the metrics; `anonymous` without a token. */
   readonly name: string;
+  readonly hasToken: boolean;
   readonly gate: RateLimit;
 }
 
 /** Lets so many calls through each second, and as many at once. */
 export class RateLimit {
   readonly #perSecond: number;
-  readonly #clock: Clock;
-  #left: number;
-  #lastMs: number;
+  readonly #bucket: TokenBucket;
 
   /** @param perSecond Infinity: all. */
   constructor(perSecond: number, clock: Clock) {
     this.#perSecond = perSecond;
-    this.#clock = clock;
-    this.#left = perSecond;
-    this.#lastMs = clock.monotonicMs();
+    this.#bucket = new TokenBucket(perSecond, clock);
   }
 
   /** @throws Problem 429 */
   pass(what: string): void {
-    if (this.#perSecond === Infinity) return;
-    const nowMs = this.#clock.monotonicMs();
-    this.#left = Math.min(this.#perSecond, this.#left + ((nowMs - this.#lastMs) * this.#perSecond) / 1_000);
-    this.#lastMs = nowMs;
-    if (this.#left < 1) throw new Problem(429, `${what}: more than ${this.#perSecond} calls a second`, soon);
-    this.#left -= 1;
+    if (this.#perSecond === Infinity || this.#bucket.take()) return;
+    throw new Problem(429, `${what}: more than ${this.#perSecond} calls a second`, soon);
   }
 }
 

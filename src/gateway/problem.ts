@@ -1,5 +1,7 @@
+import { callFailure } from '../base/call-failure.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
 import type { ClientCode, ClientError } from '../client/client-error.ts';
+import type { ResolvedEndpoint } from '../client/types.ts';
 
 /** A call that the gateway refuses or cannot forward, with what to do next. */
 export class Problem extends Error {
@@ -15,6 +17,23 @@ export class Problem extends Error {
     this.headers = headers;
     this.more = more;
   }
+}
+
+/** An instance could not be reached, or has not answered. Only callers with a token get the message. */
+export class InstanceProblem extends Problem {
+  /** For the trace. */
+  readonly code: string;
+
+  constructor(status: number, service: string, { address, id, port }: ResolvedEndpoint, error: unknown) {
+    const { code, next, what } = callFailure(error);
+    super(status, `instance ${id} of ${service} at ${address}:${port}: ${what}; ${next}`);
+    this.code = code;
+  }
+}
+
+/** Of an instance that has had all its time. */
+export function lateError(): Error {
+  return Object.assign(new Error('no answer in time'), { code: 'TIMEOUT' });
 }
 
 /** For what has passed in a moment. */

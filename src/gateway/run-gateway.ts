@@ -24,6 +24,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
     random: new SystemRandom(),
     onCall: (report) => accessLog.add(report),
     onFault: (error) => log.logger.error({ err: error }, 'a call could not be answered'),
+    onWarning: (message, error) => log.logger.warn({ err: error }, message),
     onRefused: (error) =>
       log.logger.error(
         { err: error },

@@ -10,7 +10,7 @@ import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { whenConnected } from './connected.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from './headers.ts';
 import type { CalledService } from './http-forwarder.ts';
-import { Problem } from './problem.ts';
+import { InstanceProblem, lateError, Problem } from './problem.ts';
 import { bodyBounds } from './request-body.ts';
 
 /** A caller that wants to speak another protocol on its connection, such as WebSocket. */
@@ -48,8 +48,8 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
     const { error, isLate, wasSent } = result;
     const isRepeatable =
       !wasSent || (server.protocol !== gatewayProtocol && body.length === 0 && isIdempotent(method, false));
-    if (isRepeatable && attempts.takeRetry()) continue;
-    throw new Problem(isLate ? 504 : 502, `instance ${server.id} of ${name} cannot be reached: ${error.message}`);
+    const problem = new InstanceProblem(isLate ? 504 : 502, name, server, error);
+    if (!isRepeatable || !attempts.takeRetry(problem.code)) throw problem;
   }
 }
 
@@ -96,7 +96,7 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
     socket.once('close', left);
     upstream.once('timeout', () => {
       isLate = true;
-      upstream.destroy(new Error('no answer in time'));
+      upstream.destroy(lateError());
     });
     upstream.once('error', (error) => {
       socket.off('close', left);

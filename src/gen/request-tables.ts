@@ -21,6 +21,7 @@ export interface CountsMax {
   readonly ServiceTls: { readonly names: number };
   readonly Fallback: { readonly clusters: number };
   readonly SetRemoteRequest: { readonly servers: number };
+  readonly ReportCallsRequest: { readonly digests: number };
   readonly TxnConfigRequest: { readonly compare: number; readonly then: number; readonly otherwise: number };
   readonly Rule: { readonly verbs: number };
   readonly Role: { readonly rules: number; readonly identities: number };
@@ -524,6 +525,33 @@ export function requestTables(max: CountsMax) {
       incarnation: { number: 3, type: 'uint64' },
     },
   } as const;
+  const CallDigest = {
+    name: 'CallDigest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+      calls: { number: 3, type: 'uint32' },
+      errors: { number: 4, type: 'uint32' },
+      total_us: { number: 5, type: 'uint64' },
+      slowest_us: { number: 6, type: 'uint64' },
+    },
+  } as const;
+  const ReportCallsRequest = {
+    name: 'ReportCallsRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+      interval_ms: { number: 3, type: 'uint64' },
+      digests: { number: 4, type: 'messages', table: CallDigest, countMax: max.ReportCallsRequest.digests },
+    },
+  } as const;
+  const GetMapRequest = {
+    name: 'GetMapRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+    },
+  } as const;
   const GetConfigRequest = {
     name: 'GetConfigRequest',
     fields: {
@@ -833,6 +861,9 @@ export function requestTables(max: CountsMax) {
     ListRemotesRequest,
     ListWatchersRequest,
     ReportHealthRequest,
+    CallDigest,
+    ReportCallsRequest,
+    GetMapRequest,
     GetConfigRequest,
     ListConfigRequest,
     PutConfigRequest,

@@ -17789,5 +17789,515 @@ export namespace rollcall {
             /** Shape of a ReportHealthResponse. */
             type $Shape = rollcall.v1.ReportHealthResponse.$Properties;
         }
+
+        /**
+         * Properties of a CallDigest.
+         * @deprecated Use rollcall.v1.CallDigest.$Properties instead.
+         */
+        interface ICallDigest extends rollcall.v1.CallDigest.$Properties {
+        }
+
+        /** Represents a CallDigest. */
+        class CallDigest {
+
+            /**
+             * Constructs a new CallDigest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.CallDigest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** CallDigest namespace. */
+            namespace: string;
+
+            /** CallDigest service. */
+            service: string;
+
+            /** CallDigest calls. */
+            calls: number;
+
+            /** CallDigest errors. */
+            errors: number;
+
+            /** CallDigest totalUs. */
+            totalUs: number;
+
+            /** CallDigest slowestUs. */
+            slowestUs: number;
+
+            /**
+             * Creates a new CallDigest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns CallDigest instance
+             */
+            static create(properties: rollcall.v1.CallDigest.$Shape): rollcall.v1.CallDigest & rollcall.v1.CallDigest.$Shape;
+            static create(properties?: rollcall.v1.CallDigest.$Properties): rollcall.v1.CallDigest;
+
+            /**
+             * Encodes the specified CallDigest message. Does not implicitly {@link rollcall.v1.CallDigest.verify|verify} messages.
+             * @param message CallDigest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.CallDigest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a CallDigest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.CallDigest & rollcall.v1.CallDigest.$Shape} CallDigest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.CallDigest & rollcall.v1.CallDigest.$Shape;
+        }
+
+        namespace CallDigest {
+
+            /** Properties of a CallDigest. */
+            interface $Properties {
+
+                /** CallDigest namespace */
+                namespace?: (string|null);
+
+                /** CallDigest service */
+                service?: (string|null);
+
+                /** CallDigest calls */
+                calls?: (number|null);
+
+                /** CallDigest errors */
+                errors?: (number|null);
+
+                /** CallDigest totalUs */
+                totalUs?: (number|null);
+
+                /** CallDigest slowestUs */
+                slowestUs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a CallDigest. */
+            type $Shape = rollcall.v1.CallDigest.$Properties;
+        }
+
+        /**
+         * Properties of a ReportCallsRequest.
+         * @deprecated Use rollcall.v1.ReportCallsRequest.$Properties instead.
+         */
+        interface IReportCallsRequest extends rollcall.v1.ReportCallsRequest.$Properties {
+        }
+
+        /** Represents a ReportCallsRequest. */
+        class ReportCallsRequest {
+
+            /**
+             * Constructs a new ReportCallsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ReportCallsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ReportCallsRequest namespace. */
+            namespace: string;
+
+            /** ReportCallsRequest service. */
+            service: string;
+
+            /** ReportCallsRequest intervalMs. */
+            intervalMs: number;
+
+            /** ReportCallsRequest digests. */
+            digests: rollcall.v1.CallDigest.$Properties[];
+
+            /**
+             * Creates a new ReportCallsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReportCallsRequest instance
+             */
+            static create(properties: rollcall.v1.ReportCallsRequest.$Shape): rollcall.v1.ReportCallsRequest & rollcall.v1.ReportCallsRequest.$Shape;
+            static create(properties?: rollcall.v1.ReportCallsRequest.$Properties): rollcall.v1.ReportCallsRequest;
+
+            /**
+             * Encodes the specified ReportCallsRequest message. Does not implicitly {@link rollcall.v1.ReportCallsRequest.verify|verify} messages.
+             * @param message ReportCallsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ReportCallsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReportCallsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ReportCallsRequest & rollcall.v1.ReportCallsRequest.$Shape} ReportCallsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ReportCallsRequest & rollcall.v1.ReportCallsRequest.$Shape;
+        }
+
+        namespace ReportCallsRequest {
+
+            /** Properties of a ReportCallsRequest. */
+            interface $Properties {
+
+                /** ReportCallsRequest namespace */
+                namespace?: (string|null);
+
+                /** ReportCallsRequest service */
+                service?: (string|null);
+
+                /** ReportCallsRequest intervalMs */
+                intervalMs?: (number|null);
+
+                /** ReportCallsRequest digests */
+                digests?: (rollcall.v1.CallDigest.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReportCallsRequest. */
+            type $Shape = rollcall.v1.ReportCallsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ReportCallsResponse.
+         * @deprecated Use rollcall.v1.ReportCallsResponse.$Properties instead.
+         */
+        interface IReportCallsResponse extends rollcall.v1.ReportCallsResponse.$Properties {
+        }
+
+        /** Represents a ReportCallsResponse. */
+        class ReportCallsResponse {
+
+            /**
+             * Constructs a new ReportCallsResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ReportCallsResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ReportCallsResponse nextMs. */
+            nextMs: number;
+
+            /**
+             * Creates a new ReportCallsResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReportCallsResponse instance
+             */
+            static create(properties: rollcall.v1.ReportCallsResponse.$Shape): rollcall.v1.ReportCallsResponse & rollcall.v1.ReportCallsResponse.$Shape;
+            static create(properties?: rollcall.v1.ReportCallsResponse.$Properties): rollcall.v1.ReportCallsResponse;
+
+            /**
+             * Encodes the specified ReportCallsResponse message. Does not implicitly {@link rollcall.v1.ReportCallsResponse.verify|verify} messages.
+             * @param message ReportCallsResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ReportCallsResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReportCallsResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ReportCallsResponse & rollcall.v1.ReportCallsResponse.$Shape} ReportCallsResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ReportCallsResponse & rollcall.v1.ReportCallsResponse.$Shape;
+        }
+
+        namespace ReportCallsResponse {
+
+            /** Properties of a ReportCallsResponse. */
+            interface $Properties {
+
+                /** ReportCallsResponse nextMs */
+                nextMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReportCallsResponse. */
+            type $Shape = rollcall.v1.ReportCallsResponse.$Properties;
+        }
+
+        /**
+         * Properties of a GetMapRequest.
+         * @deprecated Use rollcall.v1.GetMapRequest.$Properties instead.
+         */
+        interface IGetMapRequest extends rollcall.v1.GetMapRequest.$Properties {
+        }
+
+        /** Represents a GetMapRequest. */
+        class GetMapRequest {
+
+            /**
+             * Constructs a new GetMapRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetMapRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetMapRequest namespace. */
+            namespace: string;
+
+            /** GetMapRequest service. */
+            service: string;
+
+            /**
+             * Creates a new GetMapRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetMapRequest instance
+             */
+            static create(properties: rollcall.v1.GetMapRequest.$Shape): rollcall.v1.GetMapRequest & rollcall.v1.GetMapRequest.$Shape;
+            static create(properties?: rollcall.v1.GetMapRequest.$Properties): rollcall.v1.GetMapRequest;
+
+            /**
+             * Encodes the specified GetMapRequest message. Does not implicitly {@link rollcall.v1.GetMapRequest.verify|verify} messages.
+             * @param message GetMapRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetMapRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetMapRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetMapRequest & rollcall.v1.GetMapRequest.$Shape} GetMapRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetMapRequest & rollcall.v1.GetMapRequest.$Shape;
+        }
+
+        namespace GetMapRequest {
+
+            /** Properties of a GetMapRequest. */
+            interface $Properties {
+
+                /** GetMapRequest namespace */
+                namespace?: (string|null);
+
+                /** GetMapRequest service */
+                service?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetMapRequest. */
+            type $Shape = rollcall.v1.GetMapRequest.$Properties;
+        }
+
+        /**
+         * Properties of a MapArrow.
+         * @deprecated Use rollcall.v1.MapArrow.$Properties instead.
+         */
+        interface IMapArrow extends rollcall.v1.MapArrow.$Properties {
+        }
+
+        /** Represents a MapArrow. */
+        class MapArrow {
+
+            /**
+             * Constructs a new MapArrow.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.MapArrow.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MapArrow caller. */
+            caller: string;
+
+            /** MapArrow identity. */
+            identity: string;
+
+            /** MapArrow target. */
+            target: string;
+
+            /** MapArrow programs. */
+            programs: number;
+
+            /** MapArrow reporting. */
+            reporting: number;
+
+            /** MapArrow callsPerMinute. */
+            callsPerMinute: number;
+
+            /** MapArrow errorsPerMinute. */
+            errorsPerMinute: number;
+
+            /** MapArrow meanUs. */
+            meanUs: number;
+
+            /** MapArrow slowestUs. */
+            slowestUs: number;
+
+            /**
+             * Creates a new MapArrow instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MapArrow instance
+             */
+            static create(properties: rollcall.v1.MapArrow.$Shape): rollcall.v1.MapArrow & rollcall.v1.MapArrow.$Shape;
+            static create(properties?: rollcall.v1.MapArrow.$Properties): rollcall.v1.MapArrow;
+
+            /**
+             * Encodes the specified MapArrow message. Does not implicitly {@link rollcall.v1.MapArrow.verify|verify} messages.
+             * @param message MapArrow message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.MapArrow.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MapArrow message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.MapArrow & rollcall.v1.MapArrow.$Shape} MapArrow
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.MapArrow & rollcall.v1.MapArrow.$Shape;
+        }
+
+        namespace MapArrow {
+
+            /** Properties of a MapArrow. */
+            interface $Properties {
+
+                /** MapArrow caller */
+                caller?: (string|null);
+
+                /** MapArrow identity */
+                identity?: (string|null);
+
+                /** MapArrow target */
+                target?: (string|null);
+
+                /** MapArrow programs */
+                programs?: (number|null);
+
+                /** MapArrow reporting */
+                reporting?: (number|null);
+
+                /** MapArrow callsPerMinute */
+                callsPerMinute?: (number|null);
+
+                /** MapArrow errorsPerMinute */
+                errorsPerMinute?: (number|null);
+
+                /** MapArrow meanUs */
+                meanUs?: (number|null);
+
+                /** MapArrow slowestUs */
+                slowestUs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MapArrow. */
+            type $Shape = rollcall.v1.MapArrow.$Properties;
+        }
+
+        /**
+         * Properties of a GetMapResponse.
+         * @deprecated Use rollcall.v1.GetMapResponse.$Properties instead.
+         */
+        interface IGetMapResponse extends rollcall.v1.GetMapResponse.$Properties {
+        }
+
+        /** Represents a GetMapResponse. */
+        class GetMapResponse {
+
+            /**
+             * Constructs a new GetMapResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetMapResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetMapResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** GetMapResponse arrows. */
+            arrows: rollcall.v1.MapArrow.$Properties[];
+
+            /** GetMapResponse truncated. */
+            truncated: boolean;
+
+            /** GetMapResponse silentMembers. */
+            silentMembers: string[];
+
+            /**
+             * Creates a new GetMapResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetMapResponse instance
+             */
+            static create(properties: rollcall.v1.GetMapResponse.$Shape): rollcall.v1.GetMapResponse & rollcall.v1.GetMapResponse.$Shape;
+            static create(properties?: rollcall.v1.GetMapResponse.$Properties): rollcall.v1.GetMapResponse;
+
+            /**
+             * Encodes the specified GetMapResponse message. Does not implicitly {@link rollcall.v1.GetMapResponse.verify|verify} messages.
+             * @param message GetMapResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetMapResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetMapResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetMapResponse & rollcall.v1.GetMapResponse.$Shape} GetMapResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetMapResponse & rollcall.v1.GetMapResponse.$Shape;
+        }
+
+        namespace GetMapResponse {
+
+            /** Properties of a GetMapResponse. */
+            interface $Properties {
+
+                /** GetMapResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** GetMapResponse arrows */
+                arrows?: (rollcall.v1.MapArrow.$Properties[]|null);
+
+                /** GetMapResponse truncated */
+                truncated?: (boolean|null);
+
+                /** GetMapResponse silentMembers */
+                silentMembers?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetMapResponse. */
+            type $Shape = rollcall.v1.GetMapResponse.$Properties;
+        }
     }
 }

@@ -2,6 +2,7 @@ import type { EventEmitter } from 'node:events';
 import { isIP } from 'node:net';
 import { anonymous, StreamUses } from '../auth/identity.ts';
 import { assert } from '../base/assert.ts';
+import type { SpanSource } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
@@ -25,6 +26,8 @@ export interface CallContext {
   readonly callers?: Callers;
   /** Closes the connection of a caller's origin, once what was sent has had time to leave. */
   readonly disconnect?: (origin: string) => void;
+  /** Default: calls are not traced. */
+  readonly spans?: SpanSource | undefined;
   /** Gets each unary method, for the other front ends. */
   readonly onUnary?: (method: UnaryMethod<unknown, unknown>) => void;
 }

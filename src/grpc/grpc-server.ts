@@ -4,6 +4,7 @@ import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts'
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
 import { guardedName, type Permissions } from '../auth/permissions.ts';
 import { assert } from '../base/assert.ts';
+import type { SpanSource } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
@@ -38,6 +39,8 @@ export interface GrpcServerOptions {
   readonly access?: Access | undefined;
   /** Default: tokens of others are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
+  /** Default: calls are not traced. */
+  readonly spans?: SpanSource | undefined;
   /** Called for a broken invariant: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -80,6 +83,7 @@ export class GrpcServer {
       onFatal: options.onFatal,
       isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
+      spans: options.spans,
       disconnect: (origin) => this.#listener.disconnect(origin),
       onUnary: (method) => unary.set(method.name, method),
     };

@@ -1,3 +1,4 @@
+import type { GetMapAnswer } from '../api/map-types.ts';
 import type {
   DrainAnswer,
   ExplainAnswer,
@@ -129,6 +130,18 @@ function writePolicy(policy: Policy): void {
     for (const name of policy.names) writer.stringPresent(3, name);
   }
   writer.endMessage();
+}
+
+export function renderGetMap({ arrows, header, silentMembers, truncated }: GetMapAnswer): Uint8Array {
+  begin(header);
+  for (const arrow of arrows) {
+    writer.beginMessage(2).string(1, arrow.caller).string(2, arrow.identity).string(3, arrow.target);
+    writer.uint(4, arrow.programs).uint(5, arrow.reporting).uint(6, arrow.callsPerMinute);
+    writer.uint(7, arrow.errorsPerMinute).uint(8, arrow.meanUs).uint(9, arrow.slowestUs).endMessage();
+  }
+  writer.bool(3, truncated);
+  for (const member of silentMembers) writer.string(4, member);
+  return writer.finish();
 }
 
 export function renderListWatchers(answer: ListWatchersAnswer): Uint8Array {

@@ -1,3 +1,4 @@
+import { parseGetMap, parseReportCalls } from '../api/parse-map.ts';
 import { parseListPolicies, parseListRemotes, parseSetPolicy, parseSetRemote } from '../api/parse-policies.ts';
 import {
   parseDrain,
@@ -13,6 +14,7 @@ import { type GrpcService, ownService } from './grpc-service.ts';
 import {
   renderDrain,
   renderExplain,
+  renderGetMap,
   renderListPolicies,
   renderListRemotes,
   renderListWatchers,
@@ -37,6 +39,8 @@ export function trafficService(traffic: TrafficApi, context: CallContext): GrpcS
       listRemotes: [parseListRemotes, renderListRemotes],
       listWatchers: [parseListWatchers, renderListWatchers],
       reportHealth: [parseReportHealth, renderReportHealth],
+      reportCalls: [parseReportCalls, renderReportHealth],
+      getMap: [parseGetMap, renderGetMap],
     }),
   );
 }

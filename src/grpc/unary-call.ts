@@ -1,6 +1,8 @@
 import type { sendUnaryData, ServerUnaryCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Caller } from '../api/types.ts';
+import { anonymous } from '../auth/identity.ts';
 import { must } from '../base/assert.ts';
+import type { CallSpan, SpanSource } from '../base/call-span.ts';
 import { RollcallError } from '../base/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerUntilDeadline, msLeft, outcomeOf, toCallerError } from './call-context.ts';
@@ -34,9 +36,12 @@ export function unaryHandler<Request, Answer>(
   context.onUnary?.(method as UnaryMethod<unknown, unknown>);
   return (call, callback) => {
     const startedMs = context.clock.monotonicMs();
+    let span: CallSpan | undefined;
     const record = (error: RollcallError | undefined): void => {
-      const durationMs = context.clock.monotonicMs() - startedMs;
-      context.observer.callEnded(method.name, outcomeOf(context, call, error), durationMs);
+      const outcome = outcomeOf(context, call, error);
+      context.observer.callEnded(method.name, outcome, context.clock.monotonicMs() - startedMs);
+      span?.set({ 'rpc.status_code': outcome });
+      span?.end(outcome === 'OK' ? undefined : (error?.reason ?? outcome));
     };
     const fail = (thrown: unknown): void => {
       const error = toCallerError(context, thrown);
@@ -55,7 +60,9 @@ export function unaryHandler<Request, Answer>(
     const handle = (): void => {
       try {
         refuseLate(context, call);
-        const caller = callerUntilDeadline(context, call);
+        let caller = callerUntilDeadline(context, call);
+        span = context.spans && spanOf(context.spans, call, caller);
+        if (span !== undefined) caller = { ...caller, span };
         method.run(method.parse(call.request, caller), caller, call).then(succeed).catch(fail);
       } catch (thrown) {
         fail(thrown);
@@ -65,6 +72,22 @@ export function unaryHandler<Request, Answer>(
     if (prepared === undefined) handle();
     else prepared.then(handle).catch(fail);
   };
+}
+
+/** Members begin no trace: most of their calls are routine, and nobody would look at them. */
+function spanOf(spans: SpanSource, call: ServerUnaryCall<Buffer, Buffer>, { actor }: Caller): CallSpan | undefined {
+  const [traceparent] = call.metadata.get('traceparent');
+  if (traceparent === undefined) return undefined;
+  const name = call.getPath().slice(1);
+  const span = spans.begin({
+    name,
+    traceparent,
+    tracestate: call.metadata.get('tracestate'),
+    isKnown: actor !== anonymous,
+  });
+  if (span?.isRecording !== true) return undefined;
+  span.set({ 'rpc.system.name': 'grpc', 'rpc.method': name, 'rollcall.caller': actor });
+  return span;
 }
 
 /** How the request of a use case is parsed, and its answer rendered. */

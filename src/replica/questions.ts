@@ -7,7 +7,7 @@ import type { Forwarder } from './forwarding/forwarder.ts';
  * The topics on which parts above the replica question each other. The position in the list is the number on the wire,
  * so only append.
  */
-export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers'] as const;
+export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
 export type QuestionTopic = (typeof questionTopics)[number];
 export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
 

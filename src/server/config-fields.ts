@@ -72,6 +72,27 @@ export function flag() {
   );
 }
 
+/** From 0 to 100, also with a fraction. */
+export function percentage() {
+  return leaf((value): number | WrongValue =>
+    typeof value === 'number' && value >= 0 && value <= 100 ? value : refused(value, 'write 0 to 100, such as 0.5'),
+  );
+}
+
+/** Where a collector takes OTLP over HTTP; '': nowhere. The standard path is added if there is none. */
+export function collectorUrl() {
+  return leaf((value): string | WrongValue => {
+    if (value === '') return value;
+    const url = typeof value === 'string' && URL.canParse(value) ? new URL(value) : undefined;
+    // The value is not shown: it may hold a password.
+    if (url === undefined || !/^https?:$/.test(url.protocol)) {
+      return new WrongValue('is no address of a collector; write it as "http://127.0.0.1:4318"');
+    }
+    if (url.pathname === '/') url.pathname = '/v1/traces';
+    return url.href;
+  });
+}
+
 /** One of a few words. */
 export function choice<const Word extends string>(words: readonly Word[]) {
   return leaf((value): Word | WrongValue => {

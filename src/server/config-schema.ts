@@ -26,6 +26,7 @@ import {
   reachableAddress,
   wholeNumber,
 } from './config-fields.ts';
+import { tracingSchema } from './tracing-config.ts';
 
 const kib = 1024;
 const mib = 1024 * kib;
@@ -135,6 +136,7 @@ export const configSchema = z.strictObject({
       keep: wholeNumber(1, 1_000, 'backups').default(7),
     })
     .prefault({}),
+  tracing: tracingSchema,
   stopGraceMs: wholeNumber(0, hourMs, 'ms').default(5_000),
   consensusThread: flag().default(true),
   raft: z

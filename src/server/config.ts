@@ -71,6 +71,7 @@ export interface MemberConfig {
   readonly consensusThread: boolean;
   readonly raft: CheckedConfig['raft'];
   readonly limits: CheckedConfig['limits'];
+  readonly tracing: CheckedConfig['tracing'];
   readonly log: CheckedConfig['log'];
   readonly storage: CheckedConfig['storage'];
   /** For the log: allowed, but probably mistakes. */

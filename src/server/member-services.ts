@@ -2,6 +2,7 @@ import { ReplicatedAccessApi } from '../api/access-api.ts';
 import { Admission } from '../api/admission.ts';
 import { ReplicatedConfigApi } from '../api/config-api.ts';
 import { ReplicatedKeysApi } from '../api/keys-api.ts';
+import { LocalCallers } from '../api/local-callers.ts';
 import { ReplicatedLocksApi } from '../api/locks-api.ts';
 import { ReplicaClusterApi } from '../api/cluster-api.ts';
 import { ReplicatedRegistryApi } from '../api/registry-api.ts';
@@ -64,6 +65,7 @@ export interface MemberServices {
   readonly registry: ReplicatedRegistryApi;
   readonly cluster: ReplicaClusterApi;
   readonly traffic: ReplicatedTrafficApi;
+  readonly callers: LocalCallers;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
   readonly config: ReplicatedConfigApi;
@@ -82,16 +84,10 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     callsMax: limits.callsInFlightMax,
     callsPerIdentityMax: limits.callsPerIdentityMax,
   });
-  const access = new Access({
-    state: () => replica.state,
-    administrators: options.administrators ?? [],
-    isBehind: () => replica.ageMs() === unknownAgeMs,
-    isRemoved: (memberId) => isRemoved(replica, memberId),
-    wallMs: () => clock.wallMs(),
-    onRefused: options.onRefused ?? (() => undefined),
-    onChanged: options.onChanged ?? (() => undefined),
-  });
+  const access = accessOf(options);
   const sessions = new SessionHub({ replica, access, clock, random, onFatal });
+  const callers = new LocalCallers({ state: () => replica.state, clock, access, sessions: () => sessions.holders() });
+  callers.addFollowers(() => hub.followers());
   const { watchesPerConnectionMax } = limits;
   const view = new ServiceView({ replica, access });
   const { clusterName = 'dc1', remotes = noRemotes } = options;
@@ -104,6 +100,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     access,
     watchesPerConnectionMax,
     elsewhere: { clusters, clock },
+    onRenewal: (caller, leaseId) => callers.renewed(caller, leaseId),
   });
   const cluster = new ReplicaClusterApi({
     replica,
@@ -119,7 +116,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   });
   const { listeners = () => [], probe } = options.health ?? {};
   const health = new MemberHealth({ replica, clock, random, probe, listeners });
-  const parts = { replica, hub, view, clusters, admission, random, access };
+  const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const traffic = new ReplicatedTrafficApi({ ...parts, checks: health, reports: health });
   const config = new ReplicatedConfigApi({ replica, admission, clock, access });
   const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry });
@@ -132,6 +129,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     registry,
     cluster,
     traffic,
+    callers,
     view,
     clusters,
     config,
@@ -140,6 +138,18 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     health,
     access: { rules: access, admin },
   };
+}
+
+function accessOf({ administrators = [], clock, onChanged, onRefused, replica }: MemberServicesOptions): Access {
+  return new Access({
+    state: () => replica.state,
+    administrators,
+    isBehind: () => replica.ageMs() === unknownAgeMs,
+    isRemoved: (memberId) => isRemoved(replica, memberId),
+    wallMs: () => clock.wallMs(),
+    onRefused: onRefused ?? (() => undefined),
+    onChanged: onChanged ?? (() => undefined),
+  });
 }
 
 /** The certificate of a member that has joined again names the id that it had before. */

@@ -9,6 +9,7 @@ import type { RegistryApi } from '../api/types.ts';
 import type { Access, AccessChange, AccessRefusal } from '../auth/access.ts';
 import type { ClientTlsOptions } from '../auth/connections.ts';
 import type { JwtVerifier } from '../auth/credentials.ts';
+import type { SpanSource } from '../base/call-span.ts';
 import { isLoopback } from '../base/loopback.ts';
 import type { WireName } from '../grpc/client-wire.ts';
 import { GrpcServer } from '../grpc/grpc-server.ts';
@@ -112,6 +113,8 @@ export interface MemberOptions
   };
   readonly replicaObserver: ReplicaObserver;
   readonly grpcObserver: GrpcObserver;
+  /** Default: calls are not traced. */
+  readonly spans?: SpanSource | undefined;
   /** Default: nobody is told. */
   readonly xdsObserver?: XdsObserver;
   /** Called for each durable write of the log, the hard state and other small files. */
@@ -182,6 +185,7 @@ export class Member {
           context,
         );
         this.traffic.addWatchers(xds);
+        services.callers.addFollowers(() => xds.followers());
         return [...ownServices(context, { ...services, access: services.access.admin }), ...xds.services];
       },
       access: this.access,
@@ -190,6 +194,7 @@ export class Member {
       observer: options.grpcObserver,
       tls: options.tls,
       wire: options.wire,
+      spans: options.spans,
       limits: {
         ...grpcLimits,
         connectionsMax: limits.connectionsMax,

@@ -23,6 +23,7 @@ import { diskWriteRecorder } from '../telemetry/measured-disk.ts';
 import { MeshTelemetry } from '../telemetry/mesh-telemetry.ts';
 import { MemberMetrics } from '../telemetry/metrics.ts';
 import { countReplicaEvent } from '../telemetry/replica-metrics.ts';
+import type { SpanExport } from '../telemetry/span-export.ts';
 import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
@@ -120,6 +121,7 @@ class MemberRun {
   readonly #httpListeners: HostPort[] = [];
   #tls: MemberTls | undefined;
   #jwt: JwtVerifier | undefined;
+  #spans: SpanExport | undefined;
   #member: Member | undefined;
   /** Settle when the directory and the ports are open. A stop waits for both, because it may come in between. */
   #opening: Promise<Member> | undefined;
@@ -272,11 +274,31 @@ class MemberRun {
         fatal: (error) => this.#fatal(error),
       },
       grpcObserver: new GrpcTelemetry(telemetry),
+      spans: await this.#openSpans(),
       xdsObserver: this.#mesh,
       onDiskWrite: diskWriteRecorder(telemetry),
       onPriority: (isRaised) => logger.info(priorityText(isRaised)),
       consensusThread: config.consensusThread,
     });
+  }
+
+  /** Undefined: there is no collector, and the SDK is not loaded. */
+  async #openSpans(): Promise<SpanExport | undefined> {
+    const { memberId, tracing: settings } = this.#config;
+    if (settings.endpoint === '') return undefined;
+    const { SpanExport } = await import('../telemetry/span-export.ts');
+    return (this.#spans = new SpanExport({
+      settings,
+      resource: {
+        'service.name': 'rollcall',
+        'service.instance.id': memberId,
+        'service.version': this.#options.version,
+      },
+      clock: this.#clock,
+      random: new SystemRandom(),
+      onDropped: (cause, spans) => this.#metrics.droppedSpans.inc({ cause }, spans),
+      onFailed: (message, error) => this.#log.logger.warn({ err: error }, message),
+    }));
   }
 
   #backUp({ replica }: Member): void {
@@ -419,7 +441,7 @@ class MemberRun {
     await this.#listening;
     this.#dns?.stop();
     await Promise.all([this.#http?.stop(logGraceMs), ...this.#web.map((server) => server.stop(logGraceMs))]);
-    await this.#audit.close(logGraceMs);
+    await Promise.all([this.#audit.close(logGraceMs), this.#spans?.close(logGraceMs)]);
     this.#log.logger.info('stopped');
     this.#finish(0);
   }

@@ -16,7 +16,7 @@ import { pageRoutes } from '../http/page-route.ts';
 import { problemPage } from '../http/problems.ts';
 import { prometheusTargetsRoute } from '../http/prometheus-targets.ts';
 import { documentPath, type Route } from '../http/routes.ts';
-import { serviceMetricsRoute } from '../http/service-metrics.ts';
+import { serviceMetricsRoutes } from '../http/service-metrics.ts';
 import type { Member } from './member.ts';
 
 export interface WebServerOptions {
@@ -78,7 +78,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     admit: (request, route) => pages.refuse(request, route),
     routes: [
       ...pageRoutes(),
-      serviceMetricsRoute({ counts, credentials, clock }),
+      ...serviceMetricsRoutes({ counts, traffic, credentials, clock }),
       prometheusTargetsRoute(calls),
       ...jsonRoutes({ ...calls, ...streams, files: fileDescriptors }),
       consulRoute({

@@ -1,5 +1,5 @@
 import type { TableChange, TableReader } from './table.ts';
-import type { ApplyOutcome, ChangeEvent, CommandResult, LostInstance } from './types.ts';
+import type { ApplyOutcome, ChangeEvent, CommandResult, InstanceName, LostInstance } from './types.ts';
 
 export interface TableSize {
   /** Records in the scopes that are followed. */
@@ -172,6 +172,8 @@ export interface Registry {
     countMax: number,
   ): { readonly namespaces: readonly NamespaceSummary[]; readonly more: boolean };
   lease(leaseId: number): LeaseInfo | undefined;
+  /** The first of them in byte order of their keys; none if the lease is not there. */
+  leaseInstances(leaseId: number, countMax: number): readonly InstanceName[];
   /** The identity that has opened a lease; '': it is anybody's, or not there. */
   leaseOwner(leaseId: number): string;
   /** Live leases, ascending by id, those above `afterLeaseId`; at most `countMax`. Changes may come between calls. */

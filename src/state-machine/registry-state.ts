@@ -292,6 +292,10 @@ export class RegistryState implements Registry {
     return this.#parts.leases.info(leaseId);
   }
 
+  leaseInstances(leaseId: number, countMax: number): ReturnType<Registry['leaseInstances']> {
+    return this.lease(leaseId) === undefined ? [] : this.#parts.leases.members(leaseId, countMax);
+  }
+
   leaseOwner(leaseId: number): string {
     return this.#parts.leases.ownerOf(leaseId);
   }

@@ -213,6 +213,9 @@ export class MemberMetrics {
     loopBuckets,
   );
   readonly droppedLogLines = this.#keptCount('rollcall_dropped_log_lines', 'Log lines dropped.');
+  readonly droppedSpans = this.#counter('rollcall_dropped_spans_total', 'Spans that the collector does not get.', [
+    'cause',
+  ]);
 
   #source: MetricsSource | undefined;
 

@@ -189,6 +189,15 @@ export class WatchHub {
     }
   }
 
+  /** Who follows which service. Watches of a whole namespace say nothing about calls. */
+  *followers(): Generator<StreamOpener & { readonly target: string }, void, undefined> {
+    for (const { members, namespace, service } of this.#index.all()) {
+      if (service === '') continue;
+      const target = `${namespace}/${service}`;
+      for (const { owner, spec } of members) if (!spec.once) yield { ...owner.opener, target };
+    }
+  }
+
   #endAll(reason: string): void {
     const error = new RollcallError('NOT_SERVING', reason, { retryAfterMs: 1_000 });
     for (const stream of this.#streams) stream.failAll(error);

@@ -56,6 +56,10 @@ export class WatchIndex {
     return this.#groups.size;
   }
 
+  all(): Iterable<WatchGroup> {
+    return this.#groups.values();
+  }
+
   join(watch: HubWatch, scope: Scope, matcher: ViewMatcher): WatchGroup {
     const key = `${scopeKey(scope)} ${matcher.key}`;
     let group = this.#groups.get(key);

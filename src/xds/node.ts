@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { serviceTarget } from '../api/allowed-commands.ts';
 import { apiBounds } from '../api/bounds.ts';
 import { invalidField } from '../base/errors.ts';
 import { xdsBounds } from './bounds.ts';
@@ -9,6 +10,8 @@ import { hostOf, serviceOfTarget } from './names.ts';
 export interface XdsNode {
   /** For the log. */
   readonly id: string;
+  /** Its `cluster`, if that is the name of a service: `namespace/service`, for the map. */
+  readonly service: string | undefined;
   /** Otherwise it is a gRPC library. */
   readonly isEnvoy: boolean;
   readonly zone: string;
@@ -36,7 +39,9 @@ export function parseNode(node: Uint8Array | undefined): XdsNode {
       throw invalidField(path, `has ${shown(unknown)}; write ${settingNames.join(', ')}`);
     }
     const zone = textIn(node, 4, 2);
+    const own = serviceOfTarget(textIn(node, 2).slice(0, apiBounds.hostNameBytesMax));
     return {
+      service: own && serviceTarget(own),
       id: textIn(node, 1).slice(0, apiBounds.idBytesMax),
       isEnvoy: textIn(node, 6) === 'envoy',
       // No instance has a longer one.

@@ -47,6 +47,11 @@ export class ClientResources {
     return services.flatMap((target) => [clusterName(target, 'grpc'), clusterName(target, 'http')]);
   }
 
+  /** The services that the client follows, as `namespace/service`. */
+  get targets(): Iterable<string> {
+    return this.#followed.keys();
+  }
+
   /** @param target `namespace/service`. */
   endpointNames(target: string): Iterable<string> {
     return this.#followed.get(target) ?? [];

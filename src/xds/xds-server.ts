@@ -2,6 +2,7 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import { apiBounds } from '../api/bounds.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
+import type { Follower } from '../api/map-types.ts';
 import type { Watcher, WatcherSource } from '../api/traffic-types.ts';
 import type { Access } from '../auth/access.ts';
 import { RollcallError } from '../base/errors.ts';
@@ -97,6 +98,12 @@ export class XdsServer implements WatcherSource {
       if (watcher !== undefined) watchers.push(watcher);
     });
     return watchers;
+  }
+
+  followers(): Follower[] {
+    const followers: Follower[][] = [];
+    this.#open.forEach((stream) => followers.push(stream.followers()));
+    return followers.flat();
   }
 
   #handler(method: XdsMethod): (call: ServerDuplexStream<Buffer, Buffer>) => void {

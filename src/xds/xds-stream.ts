@@ -1,4 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
+import type { Follower } from '../api/map-types.ts';
 import type { Watcher } from '../api/traffic-types.ts';
 import type { Caller } from '../api/types.ts';
 import type { MethodName } from '../auth/permissions.ts';
@@ -112,6 +113,15 @@ export class XdsStream {
     const { revision } = this.#parts.versions;
     const acknowledgedRevision = Math.min(...names.map((name) => endpoints.acknowledged(name, revision)));
     return { identity: this.caller.actor, origin: this.caller.origin, acknowledgedRevision, obeysRoutes: true };
+  }
+
+  followers(): Follower[] {
+    const { actor: identity, origin } = this.caller;
+    const claim = this.#client?.node.service;
+    const targets = [...(this.#client?.resources.targets ?? [])];
+    // A client may ask for names that it does not get.
+    const readable = targets.filter((target) => this.#parts.access.sees(this.caller, target));
+    return readable.map((target) => ({ identity, origin, target, claim }));
   }
 
   #receive(bytes: Uint8Array): void {

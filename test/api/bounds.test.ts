@@ -7,6 +7,7 @@ import { parsePutConfig } from '../../src/api/parse-config.ts';
 import { parseDiscover, parseListServices, parseStatus, parseWatch } from '../../src/api/parse-reads.ts';
 import { parseSession } from '../../src/api/parse-session.ts';
 import { checkSpec } from '../../src/api/parse-spec.ts';
+import { parseReportCalls } from '../../src/api/parse-map.ts';
 import { parseSetPolicy } from '../../src/api/parse-policies.ts';
 import { parseDrain, parseResolve } from '../../src/api/parse-traffic.ts';
 import {
@@ -222,6 +223,18 @@ const edges: Readonly<Record<keyof typeof apiBounds, Edge | Elsewhere>> = {
   remoteSetsMax: { test: 'test/remote/clusters.test.ts' },
   remoteListedMax: { test: 'test/remote/clusters.test.ts' },
   watchersPerMemberMax: { test: 'test/api/list-watchers.test.ts' },
+  mapDigestsPerReportMax: {
+    field: 'digests',
+    at: (length) => {
+      const digests = Array.from({ length }, (_, i) => ({ service: `s${i}` }));
+      return parseReportCalls(v1.ReportCallsRequest.encode({ intervalMs: 1, digests }).finish());
+    },
+  },
+  mapArrowsMax: { test: 'test/api/call-map.test.ts' },
+  mapDigestsMax: { test: 'test/api/call-map.test.ts' },
+  mapRenewersMax: { test: 'test/api/call-map.test.ts' },
+  mapReportMsMin: { test: 'test/api/call-map.test.ts' },
+  mapReportsPerSecond: { test: 'test/api/call-map.test.ts' },
   decodedInstancesMax: { test: 'test/api/service-sets.test.ts' },
   decodedSetsMax: { test: 'test/api/service-sets.test.ts' },
   discoverScanViewsMax: { test: 'test/api/discover-page.test.ts' },

@@ -25,7 +25,7 @@ import { frameBytesMax } from '../../src/storage/frame.ts';
 import { ConfigDouble } from '../kit/doubles/config-double.ts';
 import { RecordingObserver } from '../kit/doubles/grpc-harness.ts';
 import { noSessions } from '../kit/doubles/replica-double.ts';
-import { loneCluster } from '../kit/doubles/traffic-double.ts';
+import { localCallers, loneCluster } from '../kit/doubles/traffic-double.ts';
 import { plainEndpoint } from './requests.ts';
 
 const { v1 } = rollcall;
@@ -165,6 +165,7 @@ function setUp() {
           ...parts,
           view: new ServiceView({ replica, access }),
           clusters: loneCluster(replica, access),
+          callers: localCallers(replica, access),
           checks: { checksOf: () => [] },
           reports: { report: async () => ({ ttlMs: 1 }) },
         }),

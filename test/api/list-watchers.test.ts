@@ -4,6 +4,7 @@ import { apiBounds } from '../../src/api/bounds.ts';
 import { fittingPage } from '../../src/api/list-watchers.ts';
 import { parseExplain, parseListWatchers } from '../../src/api/parse-traffic.ts';
 import { ClusterView } from '../../src/api/cluster-view.ts';
+import { LocalCallers } from '../../src/api/local-callers.ts';
 import { noRemotes } from '../../src/api/remote-types.ts';
 import { ServiceView } from '../../src/api/service-view.ts';
 import { ReplicatedTrafficApi } from '../../src/api/traffic-api.ts';
@@ -76,6 +77,13 @@ async function startCluster() {
       random,
       checks,
       reports,
+      clock: new ManualClock(),
+      callers: new LocalCallers({
+        state: () => replica.state,
+        clock: new ManualClock(),
+        access: undefined,
+        sessions: () => [],
+      }),
     });
     return { id, hub, api };
   });

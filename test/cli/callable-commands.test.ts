@@ -173,6 +173,7 @@ describe('rollcall drain', () => {
       if (method === 'resolve') return v1.ResolveResponse.encode({ header, known: true, registered: 4, callable: 3 });
       if (method === 'undrain') return v1.UndrainResponse.encode({ header, existed: behind > 0 });
       if (method === 'discover') return v1.DiscoverResponse.encode({ header });
+      if (method === 'getMap') return v1.GetMapResponse.encode({ header });
       return v1.ListWatchersResponse.encode({ header, watchers: asked++ < behind ? [watcher] : [] });
     });
   }
@@ -189,7 +190,7 @@ describe('rollcall drain', () => {
       stdout: `drained ${covered}: 1 instance, revision 9\n`,
       stderr: '3 of 4 instances of web can still be called\n',
     });
-    const request = v1.DrainRequest.decode(a.seen[0]?.request ?? Buffer.alloc(0));
+    const request = v1.DrainRequest.decode(a.seen[1]?.request ?? Buffer.alloc(0));
     expect(request).toMatchObject({ service: 'web', selector, reason: 'new disk', ttlMs: 30 * 86_400_000 });
   });
 

@@ -19,6 +19,7 @@ describe('--help', () => {
       'resolve',
       'explain',
       'trace',
+      'map',
       'drain',
       'route',
       'fallback',

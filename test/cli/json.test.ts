@@ -189,6 +189,7 @@ describe('JSON of the commands', () => {
       '--persistent',
     );
     await printed('rollcall.trace.v1', 'trace', 'traced');
+    await printed('rollcall.map.v1', 'map');
     await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
     await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
     await printed('rollcall.policies.v1', 'fallback');

@@ -73,6 +73,14 @@ it.each([
   expect([code, text]).toEqual([5, expect.stringContaining(named)]);
 });
 
+it('name: both say that the host is not known', async () => {
+  const address = 'no-such-host.invalid';
+  await here.put('named', 80, { endpoints: [{ name: 'main', protocol: 'http', address, port: 80 }] });
+  const named = `instance i80 of named at ${address}:80: its host name is not known here`;
+  await expect(here.client.fetch('named', '/')).rejects.toThrow(named);
+  expect(await trace('named')).toMatchObject({ text: expect.stringMatching(/^name +\d+ ms +FAILED: its host name/m) });
+});
+
 it('shows each step of a call that works, and who was left out', async () => {
   await here.put('trusted', ports.tls, { zone: 'near' }, 'https');
   await Promise.all([here.put('trusted', ports.none, { zone: 'far' }), here.put('trusted', 1, { zone: 'near' })]);

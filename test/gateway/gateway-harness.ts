@@ -4,11 +4,13 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { RetryBudget } from '../../src/balance/retries.ts';
 import type { Clock } from '../../src/base/clock.ts';
+import { SeededRandom } from '../../src/base/random.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../src/gateway/known-callers.ts';
 import type { CertificateFiles } from '../../src/gateway/certificate-files.ts';
 import { openDoor } from '../../src/gateway/door.ts';
-import { type CallReport, GatewayServer } from '../../src/gateway/gateway-server.ts';
+import type { CallReport } from '../../src/gateway/call-record.ts';
+import { GatewayServer } from '../../src/gateway/gateway-server.ts';
 import { GrpcCalls } from '../../src/gateway/grpc-calls.ts';
 import { GrpcJson } from '../../src/gateway/grpc-json.ts';
 import { GrpcProxy } from '../../src/gateway/grpc-proxy.ts';
@@ -72,8 +74,8 @@ export class TestGateway {
         ['greeter', { ...service, gate: new RateLimit(callsPerSecond, system), host: options.host ?? '' }],
       ]),
       callers: new KnownCallers(
-        new Map([['secret', { name: 'shop', gate }]]),
-        anonymous ? { name: '-', gate } : undefined,
+        new Map([['secret', { name: 'shop', hasToken: true, gate }]]),
+        anonymous ? { name: '-', hasToken: false, gate } : undefined,
       ),
       answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
       forwardJson: (call, answer) => json.forward(call, answer),
@@ -82,6 +84,7 @@ export class TestGateway {
       trustedProxies: options.trustedProxies ?? [],
       allowedOrigins: options.allowedOrigins ?? [],
       clock: options.callClock ?? system,
+      random: new SeededRandom(1),
       onCall: (report) => this.reports.push(report),
       onFault: (error) => this.faults.push(error),
     });

@@ -130,7 +130,7 @@ describe('a gRPC call goes to another instance', () => {
     const leaves = await rawInstance((_, socket) => socket?.destroy());
     await expect(clientOf(await gatewayTo([leaves, other])).call('echo', message)).rejects.toMatchObject({
       code: grpc.status.UNAVAILABLE,
-      details: expect.stringContaining('`rollcall explain greeter` says more'),
+      details: expect.stringContaining('the call to greeter has failed'),
     });
     expect(other.seen).toEqual([]);
   });
@@ -224,15 +224,14 @@ describe('callers of the gateway', () => {
 });
 
 describe('the gateway tells gRPC callers', () => {
-  it('which instance does not speak gRPC', async () => {
+  it('that an instance fails, and its log which one does not speak gRPC', async () => {
     const server = createHttp1Server().listen(0, '127.0.0.1');
     closing.push(() => server.close());
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    await expect(clientOf(await gatewayTo([{ port }])).call('echo')).rejects.toMatchObject({
-      code: grpc.status.UNAVAILABLE,
-      details: expect.stringContaining(`127.0.0.1:${port}: the connection broke off`),
-    });
+    const gateway = await gatewayTo([{ port }]);
+    await expect(clientOf(gateway).call('echo')).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE });
+    await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection broke off`);
   });
 
   it('why it refuses a call', async () => {

@@ -13,9 +13,11 @@ import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { issue, newAuthority } from '../../src/cli/serve/authority.ts';
 import { RetryBudget } from '../../src/balance/retries.ts';
+import { SeededRandom } from '../../src/base/random.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../src/gateway/known-callers.ts';
-import { type CallReport, GatewayServer } from '../../src/gateway/gateway-server.ts';
+import type { CallReport } from '../../src/gateway/call-record.ts';
+import { GatewayServer } from '../../src/gateway/gateway-server.ts';
 import { PickedService } from '../kit/doubles/picked-service.ts';
 import { TestGateway } from './gateway-harness.ts';
 
@@ -55,7 +57,11 @@ async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
   const service = { name: 'web', resolver: web, budget: new RetryBudget(), timeoutMs: 5_000, gate, host: '' };
   const gateway = new GatewayServer({
     services: new Map([['web', service]]),
-    callers: new KnownCallers(new Map([['secret', { name: 'shop', gate }]]), { name: 'anonymous', gate }),
+    callers: new KnownCallers(new Map([['secret', { name: 'shop', hasToken: true, gate }]]), {
+      name: 'anonymous',
+      hasToken: false,
+      gate,
+    }),
     answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
     forwardJson: () => expect.fail('no instance speaks gRPC'),
     pseudonym: 'gateway-1',
@@ -63,6 +69,7 @@ async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
     trustedProxies: [],
     allowedOrigins: [],
     clock,
+    random: new SeededRandom(1),
     onCall: (report) => reports.push(report),
     onFault: (error) => expect(error).toBeUndefined(),
   });
@@ -167,7 +174,7 @@ describe('a call through the gateway', () => {
     const server = createHttpsServer({ cert: certificate, key }, (_, response) => response.end('ok'));
     const { url, web } = await gatewayTo(await listen(server));
     web.endpoints = web.endpoints.map((each) => ({ ...each, protocol: 'https' }));
-    const answer = await fetch(`${url}/web/`);
+    const answer = await fetch(`${url}/web/`, { headers: { 'rollcall-token': 'secret' } });
     expect([answer.status, await answer.text()]).toEqual([502, expect.stringMatching(/certificate/)]);
   });
 

@@ -75,7 +75,7 @@ describe('an upload through the gateway', () => {
       if (last === 'last') expect(await answer).toEqual([200, 'first last.']);
       else {
         callClock.advance(5_000);
-        expect(await answer).toEqual([504, expect.stringContaining('no answer in time')]);
+        expect(await answer).toEqual([504, expect.stringContaining('has not answered in time')]);
       }
     }
     expect(gateway.greeter.failed).toHaveLength(1);

@@ -1,13 +1,15 @@
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { SystemRandom } from '../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../src/gateway/config.ts';
-import type { CallReport } from '../../src/gateway/gateway-server.ts';
+import type { CallReport } from '../../src/gateway/call-record.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { startRegistry } from '../../src/testkit/index.ts';
 
 export interface WholeGateway {
   readonly gateway: Gateway;
   readonly url: string;
+  /** Its address. */
+  readonly registry: string;
   readonly reports: readonly CallReport[];
   readonly stop: () => Promise<void>;
 }
@@ -34,5 +36,5 @@ export async function startGateway(settings: object): Promise<WholeGateway> {
     await gateway.stop(0);
     await registry.stop();
   };
-  return { gateway, url: `http://127.0.0.1:${port}`, reports, stop };
+  return { gateway, url: `http://127.0.0.1:${port}`, registry: registry.address, reports, stop };
 }

@@ -6,7 +6,7 @@ import { Credentials } from '../../src/auth/credentials.ts';
 import type { Identity } from '../../src/auth/identity.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { HttpServer } from '../../src/http/http-server.ts';
-import { serviceMetricsRoute } from '../../src/http/service-metrics.ts';
+import { serviceMetricsRoutes } from '../../src/http/service-metrics.ts';
 
 const clock = new SystemClock();
 const callers: Identity[] = [];
@@ -27,7 +27,9 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
   const onError = (error: unknown): void => {
     throw error;
   };
-  server = new HttpServer({ routes: [serviceMetricsRoute({ counts: { of }, credentials, clock })], clock, onError });
+  const traffic = { getMap: () => expect.fail('nobody asks for the map') };
+  const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
+  server = new HttpServer({ routes, clock, onError });
   const port = await server.start('127.0.0.1', 0);
   const headers = authorization === undefined ? {} : { authorization };
   return new Promise<{ status: number | undefined; type: string | undefined; body: string }>((resolve, reject) => {

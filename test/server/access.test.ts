@@ -101,7 +101,7 @@ afterAll(async () => {
 function serviceOf(method: GuardedMethod): string {
   if (method.startsWith('Config')) return 'Config';
   if (/[Ll]ock/.test(method)) return 'Locks';
-  if (/Resolve|Explain|[Dd]rain|Watchers|Health|Polic|Remote/.test(method)) return 'Traffic';
+  if (/Resolve|Explain|[Dd]rain|Watchers|Health|Polic|Remote|Calls|Map/.test(method)) return 'Traffic';
   if (/Role|Token|Enforcement|WhoAmI/.test(method)) return 'Access';
   return /Member|Leadership|Backup|Status$/.test(method) && method !== 'SetStatus' ? 'Cluster' : 'Registry';
 }
@@ -155,7 +155,7 @@ describe('each method', () => {
     none: new Set([...open, 'RevokeLease', 'KeepAlive', 'RenewLease', 'GetLease']),
     other: new Set(
       `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session
-       ListServices ListNamespaces ListRemotes Status ListMembers`.split(/\s+/),
+       ListServices ListNamespaces ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
     ),
     keys: new Set([
       ...open,

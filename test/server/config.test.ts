@@ -476,7 +476,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
         expect([key.path, parsedAs(key.path, shown)]).toEqual([key.path, key.defaultValue]);
       }
     }
-    expect(defaults).toHaveLength(51);
+    expect(defaults).toHaveLength(54);
   });
 
   it('has each key at its default', async () => {

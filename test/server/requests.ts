@@ -32,6 +32,8 @@ export const requests: Readonly<Record<GuardedMethod, Uint8Array>> = {
   ListRemotes: v1.ListRemotesRequest.encode({}).finish(),
   ListWatchers: v1.ListWatchersRequest.encode({ service: 'web' }).finish(),
   ReportHealth: v1.ReportHealthRequest.encode({ key: { ...key, id: 'gone' } }).finish(),
+  ReportCalls: v1.ReportCallsRequest.encode({ intervalMs: 1_000 }).finish(),
+  GetMap: v1.GetMapRequest.encode({ service: 'web' }).finish(),
   Status: v1.StatusRequest.encode({}).finish(),
   ListMembers: v1.ListMembersRequest.encode({}).finish(),
   AddMember: v1.AddMemberRequest.encode({ peerAddress: '127.0.0.1:1' }).finish(),

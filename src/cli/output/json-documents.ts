@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { callDocuments } from './json-calls.ts';
 import { configDocuments } from './json-config.ts';
 import { lockDocuments } from './json-locks.ts';
 import { clusterPlace, policyDocuments } from './json-policies.ts';
@@ -306,19 +307,7 @@ export const jsonDocuments = {
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),
     fallback: fallbackReport.describe('where its calls go; absent: it has no fallback').optional(),
   }),
-  'rollcall.trace.v1': document('rollcall.trace.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
-    steps: list(
-      part('trace-step', {
-        step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls` or `answer`'),
-        ms: count('how long it took'),
-        ok: flag('false: the call has failed here'),
-        text: text('what happened, for people'),
-      }),
-      'in their order',
-    ),
-  }),
+  ...callDocuments,
   'rollcall.drain.v1': document('rollcall.drain.v1', {
     namespace: text('as asked for'),
     service: text('as asked for'),

@@ -3,6 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { DrainSelector } from '../../client/types.ts';
 import { type Behind, watchersBehind, watcherText } from './acknowledgement.ts';
+import { tellCallers } from './map-command.ts';
 import { coveredText, selectorOption } from '../output/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { originsOf } from '../sync/copy-notes.ts';
@@ -86,6 +87,7 @@ async function begin(client: RollcallClient, context: CliContext, order: Order):
   const { io, namespace, output } = context;
   const { flags, selector, service } = order;
   const { for: ttlMs, reason, wait: timeoutMs } = flags;
+  if (output.format === 'table') await tellCallers(client, context, service);
   const { header, instances } = await client.drain(service, { namespace, selector, reason, ttlMs });
   const { revision } = header;
   if (output.format === 'table') {

@@ -4,7 +4,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { type CallFailure, callFailure } from '../../base/call-failure.ts';
+import { callFailure } from '../../base/call-failure.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -88,8 +88,7 @@ export class TracedCall {
     try {
       note(true, await Promise.race([work(), limit]));
     } catch (error) {
-      const { next, what }: CallFailure =
-        error instanceof Refusal ? { what: error.message, next: error.next } : callFailure(error);
+      const { next, what } = error instanceof Refusal ? { what: error.message, next: error.next } : callFailure(error);
       note(false, what);
       const message = `instance ${this.#endpoint.id} of ${service} at ${hostPort(this.#endpoint)}: ${what}`;
       throw new CliError(error === late ? exitCodes.timeout : exitCodes.unavailable, message, next, {

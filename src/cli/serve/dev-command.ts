@@ -22,7 +22,8 @@ const devExamples = `
 Examples:
   rollcall dev
   rollcall dev --data ./registry
-  rollcall dev --port 0`;
+  rollcall dev --port 0
+  rollcall dev --otlp http://127.0.0.1:4318`;
 
 const loopback = '127.0.0.1';
 /** Clients, peers, HTTP and `listen.web` use this port and the next three. */
@@ -51,15 +52,16 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       parsePort,
       devPort,
     )
+    .option('--otlp <url>', 'send spans to this collector, by OTLP over HTTP')
     .addHelpText('after', devExamples)
-    .action(async ({ data, port }: DevFlags, command: Command) => {
+    .action(async (flags: DevFlags, command: Command) => {
       startWorkerEarly();
       const context = contextOf(command, io);
-      done(await runDev(context, data, await takenPorts(port, context)));
+      done(await runDev(context, flags, await takenPorts(flags.port, context)));
     });
 }
 
-async function runDev(context: CliContext, data: string | undefined, ports: Ports): Promise<number> {
+async function runDev(context: CliContext, { data, otlp = '' }: DevFlags, ports: Ports): Promise<number> {
   const { memberConfigOf } = await import('../../server/config.ts');
   const { runMember } = await import('../../server/run-member.ts');
   const { workingDirectory } = context.io;
@@ -68,7 +70,7 @@ async function runDev(context: CliContext, data: string | undefined, ports: Port
   const directory = temporary ?? data ?? '.';
   try {
     // JSON is YAML: this goes through the same checks as a configuration file.
-    const text = JSON.stringify(settingsOf(directory, ports));
+    const text = JSON.stringify({ ...settingsOf(directory, ports), tracing: { endpoint: otlp } });
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
     const onReady = (info: ReadyInfo): void => tellReady(context, info, config.dataDirectory, temporary !== undefined);
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: loopback, port: ports.consul } };
@@ -125,13 +127,16 @@ function tellReady(
   io.stdout.write(`${lines.join('\n')}\n`);
 }
 
-/** Only the directory comes from the user, so only that can be wrong. */
+/** Only the directory and the collector come from the user, so only these can be wrong. */
 function configOf(make: () => MemberConfig): MemberConfig {
   try {
     return make();
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    const { text = '' } = error.problems[0] ?? {};
+    const { field, text = '' } = error.problems[0] ?? {};
+    if (field === 'tracing.endpoint') {
+      throw new CliError(exitCodes.usage, `--otlp ${text}`, 'or leave out --otlp', { field: 'otlp' });
+    }
     throw new CliError(exitCodes.usage, `--data ${text}`, 'name a directory, or leave out --data', { field: 'data' });
   }
 }
@@ -146,6 +151,7 @@ function parsePort(text: string): number {
 
 interface DevFlags {
   readonly data?: string;
+  readonly otlp?: string;
   readonly port: number;
 }
 

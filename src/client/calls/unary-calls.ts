@@ -1,7 +1,8 @@
+import type { CallSpan } from '../../base/call-span.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { backoffMs } from '../connection/backoff.ts';
-import type { RunningCall } from '../connection/channel.ts';
+import type { AnswerCallback, RunningCall } from '../connection/channel.ts';
 import { ClientError, tellsMore } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
@@ -48,6 +49,7 @@ const answerTimeSlack = 1.25;
 interface Progress {
   readonly startMs: number;
   readonly deadlineMs: number;
+  readonly span: CallSpan | undefined;
   attempts: number;
   /** For a write: the error of the last attempt that may have applied it. */
   unknown: ClientError | undefined;
@@ -75,7 +77,7 @@ export class UnaryCalls {
   }
 
   /** Resolves with the answer's bytes; rejects with ClientError, at the latest when the call's time is over. */
-  async run(method: MethodName, request: Buffer, kind: CallKind): Promise<Buffer> {
+  async run(method: MethodName, request: Buffer, kind: CallKind, span?: CallSpan): Promise<Buffer> {
     this.#assertMayCall(kind.signal);
     const { clock, callTimeoutMs, failFast, pool } = this.#options;
     const startMs = clock.monotonicMs();
@@ -83,6 +85,7 @@ export class UnaryCalls {
     const progress: Progress = {
       startMs,
       deadlineMs: startMs + timeMs,
+      span,
       attempts: 0,
       unknown: undefined,
       refusedAfterMs: new Map(),
@@ -107,7 +110,7 @@ export class UnaryCalls {
     this.#assertMayCall(signal);
     this.#inFlight += 1;
     try {
-      return await this.#attempt(member, method, request, timeoutMs, signal);
+      return await this.#attempt(member, method, request, { timeoutMs, signal });
     } catch (error) {
       throw signal?.aborted === true ? ClientError.cancelled(signal) : error;
     } finally {
@@ -140,8 +143,11 @@ export class UnaryCalls {
         throw this.#final(progress.told, progress);
       }
       progress.attempts += 1;
+      const { span } = progress;
+      if (span?.isRecording) describe(span, member, progress.attempts);
       try {
-        return await this.#attempt(member, method, request, Math.min(leftMs, attemptTimeoutMs), kind.signal);
+        const timeoutMs = Math.min(leftMs, attemptTimeoutMs);
+        return await this.#attempt(member, method, request, { timeoutMs, signal: kind.signal, span });
       } catch (thrown) {
         if (!(thrown instanceof ClientError)) throw thrown;
         // The leader has decided: the caller chooses whether to retry, perhaps with another member.
@@ -218,19 +224,19 @@ export class UnaryCalls {
     member: PooledMember,
     method: MethodName,
     request: Buffer,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
+    { signal, span, timeoutMs }: { timeoutMs: number; signal: AbortSignal | undefined; span?: CallSpan | undefined },
   ): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let late: ClientError | undefined;
-      const call = member.call(methods[method], request, (error, answer) => {
+      const onAnswer: AnswerCallback = (error, answer) => {
         timer.cancel();
         signal?.removeEventListener('abort', cancel);
         this.#running.delete(call);
         if (error !== null) reject(late ?? ClientError.ofCall(error, member.address));
         else if (answer === undefined) reject(ClientError.badAnswer(member.address, 'no message'));
         else resolve(answer);
-      });
+      };
+      const call = member.call(methods[method], request, onAnswer, span?.headers());
       this.#running.add(call);
       const cancel = (): void => call.cancel();
       signal?.addEventListener('abort', cancel);
@@ -264,6 +270,12 @@ export class UnaryCalls {
 function wouldBeCutOff({ unknown, refusedAfterMs }: Progress, { address }: PooledMember, leftMs: number): boolean {
   const neededMs = Math.max(clientLimits.writeAttemptMsMin, (refusedAfterMs.get(address) ?? 0) * answerTimeSlack);
   return unknown === undefined && refusedAfterMs.size > 0 && leftMs < neededMs;
+}
+
+function describe(span: CallSpan, { address }: PooledMember, attempts: number): void {
+  const colon = address.lastIndexOf(':');
+  span.setPeer(address.slice(0, colon).replace(/^\[|]$/g, ''), Number(address.slice(colon + 1)));
+  span.set({ 'rollcall.attempts': attempts });
 }
 
 function outcomeUnknown(error: ClientError): ClientError {

@@ -3,6 +3,9 @@ import type { ServiceError, StatusObject } from '@grpc/grpc-js';
 /** A call's answer, as bytes. */
 export type AnswerCallback = (error: ServiceError | null, answer?: Buffer) => void;
 
+/** Metadata of one call, such as its trace. */
+export type CallHeaders = Readonly<Record<string, string>>;
+
 /** A unary call that was sent. Its callback is called once, even if it is cancelled. */
 export interface RunningCall {
   cancel(): void;
@@ -28,7 +31,7 @@ export interface ByteStream {
 
 /** What a client needs from gRPC: calls and streams to one address. The first one connects. */
 export interface Channel {
-  call(path: string, request: Buffer, callback: AnswerCallback): RunningCall;
+  call(path: string, request: Buffer, callback: AnswerCallback, headers?: CallHeaders): RunningCall;
   stream(path: string): ByteStream;
   /** Allows no further calls. Those in progress may still be answered. */
   close(): void;

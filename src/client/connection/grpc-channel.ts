@@ -1,7 +1,7 @@
 import type { CallOptions, ServiceError } from '@grpc/grpc-js';
 import { Client, connectivityState, credentials, Metadata, status } from '@grpc/grpc-js';
 import { SystemClock } from '../../base/system-clock.ts';
-import type { AnswerCallback, ByteStream, Channel, Connect, RunningCall } from './channel.ts';
+import type { AnswerCallback, ByteStream, CallHeaders, Channel, Connect, RunningCall } from './channel.ts';
 import type { ClientOptions } from '../client-options.ts';
 import { type ClientTls, TlsCredentials, tlsFrom } from './client-tls.ts';
 import { checkTokenIsSafe, ClientToken, tokenFrom } from './client-token.ts';
@@ -55,8 +55,7 @@ export function channelWith(address: string, tls: ClientTls | undefined, tokenFi
 
 /** A channel that can send an `authorization` with each call and stream. */
 interface PlainChannel extends Channel {
-  call(path: string, request: Buffer, callback: AnswerCallback, metadata?: Metadata): RunningCall;
-  stream(path: string, metadata?: Metadata): ByteStream;
+  stream(path: string, headers?: CallHeaders): ByteStream;
 }
 
 /** Sends the token. If a member refuses one that was renewed meanwhile, the new one is tried. */
@@ -65,16 +64,16 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
   const isOutdated = (sent: string, { code }: ServiceError): boolean =>
     (code === status.UNAUTHENTICATED || code === status.PERMISSION_DENIED) && token.text !== sent;
   return {
-    call: (path, request, callback) => {
+    call: (path, request, callback, headers) => {
       const sent = token.text;
       let isCancelled = false;
       const onAnswer: AnswerCallback = (error, answer) => {
         // The member has not begun with the call: even a write can be repeated.
         if (error !== null && !isClosed && !isCancelled && isOutdated(sent, error)) {
-          running = channel.call(path, request, callback, authorization(token.text));
+          running = channel.call(path, request, callback, authorization(token.text, headers));
         } else callback(error, answer);
       };
-      let running = channel.call(path, request, onAnswer, authorization(sent));
+      let running = channel.call(path, request, onAnswer, authorization(sent, headers));
       return {
         cancel: () => {
           isCancelled = true;
@@ -98,9 +97,13 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
   };
 }
 
-function authorization(token: string): Metadata {
+function authorization(token: string, headers?: CallHeaders): CallHeaders {
+  return { ...headers, authorization: `Bearer ${token}` };
+}
+
+function metadataOf(headers: CallHeaders = {}): Metadata {
   const metadata = new Metadata();
-  metadata.set('authorization', `Bearer ${token}`);
+  for (const [name, value] of Object.entries(headers)) metadata.set(name, value);
   return metadata;
 }
 
@@ -125,8 +128,8 @@ function grpcChannel(address: string, tls: ClientTls | undefined): PlainChannel 
     return connection;
   };
   return {
-    call: (path, request, callback, metadata) => current().call(path, request, callback, metadata),
-    stream: (path, metadata) => current().stream(path, metadata),
+    call: (path, request, callback, headers) => current().call(path, request, callback, metadataOf(headers)),
+    stream: (path, headers) => current().stream(path, metadataOf(headers)),
     close: () => connection.close(),
   };
 }
@@ -152,11 +155,11 @@ class Connection {
     return state === connectivityState.CONNECTING ? clientLimits.connectMsMax : undefined;
   }
 
-  call(path: string, request: Buffer, callback: AnswerCallback, metadata = new Metadata()): RunningCall {
+  call(path: string, request: Buffer, callback: AnswerCallback, metadata: Metadata): RunningCall {
     return this.#counted(this.#client.makeUnaryRequest(path, same, same, request, metadata, callOptions, callback));
   }
 
-  stream(path: string, metadata = new Metadata()): ByteStream {
+  stream(path: string, metadata: Metadata): ByteStream {
     return this.#counted(this.#client.makeBidiStreamRequest(path, same, same, metadata, callOptions));
   }
 

@@ -1,5 +1,5 @@
 import { must } from '../../base/assert.ts';
-import type { AnswerCallback, ByteStream, Channel, Connect, RunningCall } from './channel.ts';
+import type { AnswerCallback, ByteStream, CallHeaders, Channel, Connect, RunningCall } from './channel.ts';
 
 /** One address and its connection, which the first call opens. */
 export class PooledMember {
@@ -12,8 +12,8 @@ export class PooledMember {
     this.#connect = connect;
   }
 
-  call(path: string, request: Buffer, callback: AnswerCallback): RunningCall {
-    return this.#open().call(path, request, callback);
+  call(path: string, request: Buffer, callback: AnswerCallback, headers?: CallHeaders): RunningCall {
+    return this.#open().call(path, request, callback, headers);
   }
 
   stream(path: string): ByteStream {

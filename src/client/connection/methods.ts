@@ -25,6 +25,8 @@ export const methods = {
   listRemotes: '/rollcall.v1.Traffic/ListRemotes',
   listWatchers: '/rollcall.v1.Traffic/ListWatchers',
   reportHealth: '/rollcall.v1.Traffic/ReportHealth',
+  reportCalls: '/rollcall.v1.Traffic/ReportCalls',
+  getMap: '/rollcall.v1.Traffic/GetMap',
   getConfig: '/rollcall.v1.Config/Get',
   listConfig: '/rollcall.v1.Config/List',
   putConfig: '/rollcall.v1.Config/Put',

@@ -2,8 +2,8 @@ import type { ChannelOptions, experimental } from '@grpc/grpc-js';
 import { ClientError } from '../client-error.ts';
 import { isNamespace, isService } from '../input-checks.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
-import { type Chooser, chooserName, type InstanceEndpoint } from './choosing-balancer.ts';
-import type { FollowedServices, News, ServiceName } from './followed-services.ts';
+import { chooserName, type InstanceEndpoint } from './choosing-balancer.ts';
+import type { FollowedService, FollowedServices, News, ServiceName } from './followed-services.ts';
 import { roundRobin, serviceConfig } from './service-config.ts';
 
 /** Of grpc-js before 1.14. */
@@ -70,17 +70,23 @@ export class ChannelResolver implements experimental.Resolver {
     this.#leave = undefined;
   }
 
-  #tell({ endpoints, isRouted = false, problem }: News, chooser?: Chooser): void {
+  #tell({ endpoints, isRouted = false, problem }: News, chooser?: FollowedService): void {
     const hasChooser = this.#parts.hasChooser || isRouted;
     const called = hasChooser ? endpoints : calledInTurn(endpoints);
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
-    const config = serviceConfig(this.#programConfig, { problem, childPolicy });
+    const config = serviceConfig(this.#programConfig, { problem, childPolicy, service: chooser });
     const list = called.map(
       ({ address, id, port }): InstanceEndpoint => ({ id, addresses: [{ host: address, port }] }),
     );
     const listener = this.#listener;
-    if (typeof listener === 'function') listener({ ok: true, value: list }, {}, { ok: true, value: config }, '');
-    else listener.onSuccessfulResolution(list, config, null, null, {});
+    const tell = (): void => {
+      if (typeof listener === 'function') listener({ ok: true, value: list }, {}, { ok: true, value: config }, '');
+      else listener.onSuccessfulResolution(list, config, null, null, {});
+    };
+    // The calls that have waited for this go on from here, and must not join the trace of another one.
+    const spans = chooser?.resolver.spans;
+    if (spans === undefined) tell();
+    else spans.outside(tell);
   }
 }
 

@@ -7,6 +7,7 @@ import type { ResolverOptions } from '../resolve/resolver-types.ts';
 import type { ServiceResolver } from '../resolve/service-resolver.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import type { Chooser } from './choosing-balancer.ts';
+import type { ObservedService } from './observed-picker.ts';
 import type { RegisterOptions } from './register-options.ts';
 
 /** What channels hear of a service. */
@@ -77,17 +78,21 @@ interface FollowedServiceParts {
   readonly clock: Clock;
 }
 
-export class FollowedService implements Chooser {
+export class FollowedService implements Chooser, ObservedService {
+  readonly resolver: ServiceResolver;
+  readonly clock: Clock;
   readonly #keyFrom: string | undefined;
-  readonly #resolver: ServiceResolver;
   readonly #listeners = new Set<Listener>();
   /** Until the registry has answered, or calls have waited for long enough. */
   readonly #patience: Timer;
   #news: News | undefined;
+  /** Made for the first span after a change. */
+  #byAddress: ReadonlyMap<string, ResolvedEndpoint> | undefined;
 
   constructor({ clock, keyFrom, resolve }: FollowedServiceParts) {
     this.#keyFrom = keyFrom;
-    this.#resolver = resolve({ onChange: () => this.#look(), onFailed: () => this.#giveUp() });
+    this.clock = clock;
+    this.resolver = resolve({ onChange: () => this.#look(), onFailed: () => this.#giveUp() });
     this.#patience = clock.setTimer(clientLimits.callTimeoutMs, () => this.#giveUp(), { unref: true });
   }
 
@@ -106,31 +111,37 @@ export class FollowedService implements Chooser {
 
   close(): void {
     this.#patience.cancel();
-    this.#resolver.close();
+    this.resolver.close();
   }
 
   choose(except: ReadonlySet<string>, metadata: Metadata): string | undefined {
     const key = this.#keyFrom === undefined ? undefined : metadata.get(this.#keyFrom)[0]?.toString();
-    return this.#resolver.choose({ except, key })?.id;
+    return this.resolver.choose({ except, key })?.id;
   }
 
   started(id: string): void {
-    this.#resolver.started(id);
+    this.resolver.started(id);
   }
 
   ended(id: string, outcome: Outcome): void {
-    this.#resolver.ended(id, outcome);
+    this.resolver.ended(id, outcome);
+  }
+
+  endpointAt(address: string): ResolvedEndpoint | undefined {
+    this.#byAddress ??= new Map(this.resolver.reachable.map((each) => [`${each.address}:${each.port}`, each]));
+    return this.#byAddress.get(address.startsWith('[') ? address.replace(/[[\]]/g, '') : address);
   }
 
   #look(): void {
+    this.#byAddress = undefined;
     this.#patience.cancel();
-    const { isRouted, reachable: endpoints } = this.#resolver;
-    this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.#resolver.noInstance().message : '' });
+    const { isRouted, reachable: endpoints } = this.resolver;
+    this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.resolver.noInstance().message : '' });
   }
 
   /** During an outage, calls go on to the instances that are known. */
   #giveUp(): void {
-    if (this.#news === undefined) this.#tell({ endpoints: [], problem: this.#resolver.noInstance().message });
+    if (this.#news === undefined) this.#tell({ endpoints: [], problem: this.resolver.noInstance().message });
   }
 
   #tell(news: News): void {

@@ -1,5 +1,6 @@
 import type { experimental, LoadBalancingConfig, Metadata } from '@grpc/grpc-js';
 import type { BalancerArguments, Grpc } from './grpc-module.ts';
+import { faultCodes, observedPicker, type ObservedService } from './observed-picker.ts';
 
 export const guardName = 'rollcall';
 
@@ -8,6 +9,8 @@ export interface GuardOrders {
   readonly problem: string;
   /** The balancer below, as in a service config: the first one that grpc-js knows. */
   readonly childPolicy: readonly LoadBalancingConfig[];
+  /** Undefined: the client cannot follow the service. */
+  readonly service?: ObservedService | undefined;
 }
 
 /** A part of a service config. The resolver makes it in this process, so it can hold any object. */
@@ -44,6 +47,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   readonly #grpc: Grpc;
   readonly #helper: experimental.ChannelControlHelper;
   readonly #child: experimental.LoadBalancer;
+  #service: ObservedService | undefined;
 
   constructor(...[grpc, helper, ...rest]: BalancerArguments) {
     const { ChildLoadBalancerHandler, createChildChannelControlHelper } = grpc.experimental;
@@ -51,15 +55,15 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     this.#grpc = grpc;
     this.#helper = helper;
     const childHelper = createChildChannelControlHelper(helper, {
-      updateState: (state, picker, error) =>
-        helper.updateState(state, state === READY ? judging(grpc, picker) : picker, error),
+      updateState: (state, picker, error) => this.#tell(state, state === READY ? judging(grpc, picker) : picker, error),
     });
     const given = [childHelper, ...rest];
     this.#child = Reflect.construct(ChildLoadBalancerHandler, given) as experimental.LoadBalancer;
   }
 
   updateAddressList(...[endpoints, config, ...rest]: Parameters<Update>): boolean {
-    const { childPolicy, problem } = (config as GuardConfig).orders;
+    const { childPolicy, problem, service } = (config as GuardConfig).orders;
+    this.#service = service;
     const { selectLbConfigFromList, UnavailablePicker } = this.#grpc.experimental;
     const child = problem === '' ? selectLbConfigFromList([...childPolicy], true) : null;
     if (child !== null) {
@@ -69,7 +73,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     // Calls that are under way go on.
     this.#child.destroy();
     const { TRANSIENT_FAILURE } = this.#grpc.connectivityState;
-    this.#helper.updateState(TRANSIENT_FAILURE, new UnavailablePicker({ details: problem }), problem);
+    this.#tell(TRANSIENT_FAILURE, new UnavailablePicker({ details: problem }), problem);
     return true;
   }
 
@@ -88,25 +92,22 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   getTypeName(): string {
     return guardName;
   }
+
+  #tell(...[state, picker, error]: Parameters<experimental.ChannelControlHelper['updateState']>): void {
+    const service = this.#service;
+    this.#helper.updateState(state, service ? observedPicker(this.#grpc, picker, service) : picker, error);
+  }
 }
 
 function judging(grpc: Grpc, picker: experimental.Picker): experimental.Picker {
   const { status } = grpc;
-  const faults: ReadonlySet<number> = new Set([
-    status.UNKNOWN,
-    status.DEADLINE_EXCEEDED,
-    status.RESOURCE_EXHAUSTED,
-    status.INTERNAL,
-    status.UNAVAILABLE,
-    status.DATA_LOSS,
-  ]);
   return {
     pick: (args) => {
       const result = picker.pick(args);
       const { onCallEnded } = result;
       if (onCallEnded === null) return result;
       const judged = (code: number, details: string, metadata: Metadata): void =>
-        onCallEnded(faults.has(code) ? code : status.OK, details, metadata);
+        onCallEnded(faultCodes.has(code) ? code : status.OK, details, metadata);
       return { ...result, onCallEnded: judged };
     },
   };

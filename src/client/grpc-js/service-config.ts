@@ -29,11 +29,11 @@ export function roundRobin(instances: number): LoadBalancingConfig[] {
 }
 
 /** The program's own `grpc.service_config`, which grpc-js has checked, with the guard above its balancer or ours. */
-export function serviceConfig(program: string | undefined, { childPolicy, problem }: GuardOrders): ServiceConfig {
+export function serviceConfig(program: string | undefined, { childPolicy, ...rest }: GuardOrders): ServiceConfig {
   const own = JSON.parse(program ?? '{}') as Partial<ServiceConfig>;
   const { loadBalancingConfig = [], methodConfig = [] } = own;
   const orders: GuardOrders = {
-    problem,
+    ...rest,
     childPolicy: loadBalancingConfig.length > 0 ? loadBalancingConfig : childPolicy,
   };
   return { ...own, methodConfig: methodConfig.map(withDuration), loadBalancingConfig: [{ [guardName]: orders }] };

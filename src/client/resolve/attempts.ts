@@ -1,11 +1,13 @@
 import { retryBounds, type RetryBudget } from '../../balance/retries.ts';
+import type { CallSpan } from '../../base/call-span.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { gatewayProtocol } from './fallback-places.ts';
 import type { PickedEndpoint, PickOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
 
 /** What a call needs of a resolver. */
-export type Picking = Pick<ServiceResolver, 'endpoints' | 'pick'> & Partial<Pick<ServiceResolver, 'reachable'>>;
+export type Picking = Pick<ServiceResolver, 'endpoints' | 'pick'> &
+  Partial<Pick<ServiceResolver, 'describe' | 'reachable' | 'spans'>>;
 
 /** The instances that one call tries, one after the other. */
 export class Attempts {
@@ -13,9 +15,14 @@ export class Attempts {
   readonly #budget: RetryBudget;
   readonly #wish: Omit<PickOptions, 'except'>;
   readonly #tried = new Set<string>();
+  /** Undefined: the call is not recorded. */
+  readonly #span: CallSpan | undefined;
   #last: PickedEndpoint | undefined;
+  #count = 0;
+  #beganMs = 0;
 
-  constructor(resolver: Picking, budget: RetryBudget, wish: Omit<PickOptions, 'except'> = {}) {
+  constructor(resolver: Picking, budget: RetryBudget, wish: Omit<PickOptions, 'except'> = {}, span?: CallSpan) {
+    this.#span = span?.isRecording ? span : undefined;
     this.#resolver = resolver;
     this.#budget = budget;
     this.#wish = wish;
@@ -24,17 +31,34 @@ export class Attempts {
 
   /** An instance that was not tried yet, if there is one. */
   next(): PickedEndpoint {
-    const server = this.#resolver.pick({ key: this.#wish.key, reach: this.#wish.reach, except: this.#except() });
+    let server: PickedEndpoint | undefined;
+    try {
+      server = this.#resolver.pick({ key: this.#wish.key, reach: this.#wish.reach, except: this.#except() });
+    } finally {
+      if (this.#span !== undefined) {
+        this.#beganMs = this.#span.nowMs();
+        this.#resolver.describe?.(this.#span, server, server === undefined ? this.#count : (this.#count += 1));
+      }
+    }
     this.#last = server;
     this.#tried.add(server.id);
     return server;
   }
 
-  /** Whether there is another instance, and a retry for it in the budget, which then pays for it. */
-  takeRetry(): boolean {
-    const isLeft = this.#tried.size < retryBounds.attemptsMax;
+  /**
+   * Whether there is another instance, and a retry for it in the budget, which then pays for it.
+   *
+   * @param why The code or status with which the last attempt has failed.
+   */
+  takeRetry(why: string): boolean {
+    const last = this.#last;
+    const isLeft = this.#tried.size < retryBounds.attemptsMax && this.#untried().length > 0;
     // A cut line fails the calls of seconds at once. They go to another cluster, so they start no storm.
-    return isLeft && this.#untried().length > 0 && (this.#last?.cut?.aborted === true || this.#budget.take());
+    if (!isLeft || !(last?.cut?.aborted === true || this.#budget.take())) return false;
+    const failed = last && this.#span?.child('failed attempt', this.#beganMs);
+    failed?.set({ 'rollcall.instance.id': last?.id });
+    failed?.end(why);
+    return true;
   }
 
   /** The instance has not seen the call, and may be tried again. */

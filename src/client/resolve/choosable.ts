@@ -68,3 +68,13 @@ export function endpointOf(candidate: Candidate): ResolvedEndpoint {
   const endpoint = { id, address, port, protocol, name, weight, zone, version };
   return cluster === undefined ? endpoint : { ...endpoint, cluster };
 }
+
+/** The first instances that get no calls because of what the registry says, each with the reason. */
+export function leftOutOf(all: readonly Candidate[], called: readonly ResolvedEndpoint[], countMax: number): string[] {
+  const ids = new Set(called.map(({ id }) => id));
+  const leftOut = all.filter(({ id, instance }) => !instance.callable && !ids.has(id)).slice(0, countMax);
+  return leftOut.map(({ drained, id, instance }) => {
+    if (instance.status !== 'up') return `${id}: ${instance.status}`;
+    return `${id}: ${drained ? 'drained' : 'its check fails'}`;
+  });
+}

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { ClientError } from '../client-error.ts';
+import { methods } from '../connection/methods.ts';
 import { clientLimits } from '../limits.ts';
 import type { FetchOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
@@ -30,9 +31,14 @@ export class KeptResolvers {
     this.#resolvers.set(key, resolver);
     const [oldest] = this.#resolvers;
     if (oldest !== undefined && this.#resolvers.size > clientLimits.keptResolversMax) this.#drop(...oldest);
+    if (resolver.ageMs !== undefined) return resolver;
+    const span = resolver.spans?.continued(methods.watch.slice(1));
+    span?.set({ 'rollcall.service': resolver.service });
     try {
-      if (resolver.ageMs === undefined) await this.#known(resolver, signal);
+      await this.#known(resolver, signal);
+      span?.end();
     } catch (error) {
+      span?.end(error instanceof ClientError ? error.reason : 'CANCELLED');
       // It would be refused for ever.
       if (error instanceof ClientError && error.reason === 'INVALID_FIELD') this.#drop(key, resolver);
       throw error;

@@ -2,6 +2,7 @@ import { isErrored } from 'node:stream';
 import type { Agent } from 'undici';
 import { isIdempotent, isUnavailable, RetryBudget } from '../../balance/retries.ts';
 import { callFailure } from '../../base/call-failure.ts';
+import { type CallSpan, tracedMethod } from '../../base/call-span.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { Attempts, type Picking } from './attempts.ts';
 import { ClientError } from '../client-error.ts';
@@ -21,22 +22,62 @@ export class ServiceFetch {
 
   async call(path: string, { key, ...init }: FetchOptions): Promise<Response> {
     if (typeof path !== 'string' || !path.startsWith('/')) throw ClientError.invalidField('path', 'must begin with /');
-    const request = { dispatcher: await connections(), ...init } as RequestInit;
+    const request = { dispatcher: agent ?? (await connections()), ...init } as RequestInit;
     request.signal?.throwIfAborted();
-    const attempts = new Attempts(this.#resolver, this.#budget, { key });
+    const { spans } = this.#resolver;
+    if (spans === undefined) return this.#tryInstances(path, request, key, undefined);
+    const method = tracedMethod(init.method?.toUpperCase() ?? 'GET');
+    const span = spans.begin(`${method} ${this.#nameOf()}`);
+    try {
+      addHeaders(request, span.headers());
+      const response = await spans.alone(() => this.#tryInstances(path, request, key, span));
+      const { status } = response;
+      if (span.isRecording) span.set({ 'http.request.method': method, 'http.response.status_code': status });
+      span.end(status >= 400 ? `${status}` : undefined);
+      return response;
+    } catch (error) {
+      span.set({ 'http.request.method': method });
+      span.end(codeOf(error));
+      throw error;
+    }
+  }
+
+  async #tryInstances(
+    path: string,
+    request: RequestInit,
+    key: string | undefined,
+    span: CallSpan | undefined,
+  ): Promise<Response> {
+    const attempts = new Attempts(this.#resolver, this.#budget, { key }, span);
     for (;;) {
       const server = attempts.next();
       const attempt = await attemptAt(server, path, request);
       const { error, response } = attempt;
       if (response !== undefined && !attempt.failed) return response;
-      const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(init, error);
-      if (mayGoOn && attempts.takeRetry()) {
+      const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(request, error);
+      if (mayGoOn && attempts.takeRetry(response === undefined ? codeOf(error) : `${response.status}`)) {
         // Frees its connection.
         await response?.body?.cancel();
       } else if (response !== undefined) return response;
       else throw attempt.failed ? named(error, server, this.#nameOf()) : error;
     }
   }
+}
+
+function addHeaders(request: RequestInit, added: Record<string, string>): void {
+  const entries = Object.entries(added);
+  if (entries.length === 0) return;
+  if (request.headers === undefined) {
+    request.headers = added;
+    return;
+  }
+  const headers = (request.headers = new Headers(request.headers));
+  for (const [name, value] of entries) headers.set(name, value);
+}
+
+function codeOf(error: unknown): string {
+  if (error instanceof ClientError) return error.reason;
+  return callFailure((Object(error) as { readonly cause?: unknown }).cause ?? error).code;
 }
 
 interface Attempt {
@@ -68,7 +109,7 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
       : { error, failed: line?.signal.aborted === true || isOfInstance(error, request) };
   }
   server.cut?.removeEventListener('abort', onCut);
-  done({ failed: attempt.failed });
+  done({ failed: attempt.failed, erred: (attempt.response?.status ?? 0) >= 500 });
   return attempt;
 }
 

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Outcome } from '../../balance/balancer.ts';
 import { RoutedBalancer } from '../../balance/routed-balancer.ts';
+import type { CallSpan } from '../../base/call-span.ts';
 import { callableSet } from '../../base/choose-instances.ts';
 import { calledNow } from '../../base/fallback.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
@@ -10,11 +11,13 @@ import { ClientError } from '../client-error.ts';
 import { checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import { type Called, calledParts } from './called-parts.ts';
-import { type Candidate, candidateOf, endpointOf } from './choosable.ts';
+import { type Candidate, candidateOf, endpointOf, leftOutOf } from './choosable.ts';
 import { gatewayProtocol, placesOf } from './fallback-places.ts';
 import { FallbackWatch } from './fallback-watch.ts';
 import type { FetchOptions, PickedEndpoint, PickOptions, ResolverOptions } from './resolver-types.ts';
 import { ServiceFetch } from './service-fetch.ts';
+import type { CallMeter, CallReporter } from '../tracing/call-reporter.ts';
+import type { ClientSpans } from '../tracing/client-spans.ts';
 import type { Instance, ResolvedEndpoint, SetChange, WatchedSetOptions } from '../types.ts';
 import type { WatchedSet } from '../watch/watched-set.ts';
 
@@ -23,9 +26,15 @@ export interface ResolverParts {
   readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
   readonly clock: Clock;
   readonly random: Random;
+  /** Undefined: calls are not traced. */
+  readonly spans: ClientSpans | undefined;
+  /** Undefined: calls are not counted. */
+  readonly reporter: CallReporter | undefined;
 }
 
 const rollRange = 2 ** 32;
+/** Instances that one span names as avoided. */
+const avoidedMax = 10;
 
 /**
  * Knows the instances of one service, and chooses one for each call without asking the registry. If the cluster cannot
@@ -52,6 +61,9 @@ export class ServiceResolver {
   #failure: ClientError | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
   #reachable: readonly ResolvedEndpoint[] = [];
+  /** Who cannot be called, and why. Made for the first span after a change. */
+  #leftOut: string[] | undefined;
+  #meter: CallMeter | undefined;
   #degraded = false;
   #isRouted = false;
   #closed = false;
@@ -98,14 +110,22 @@ export class ServiceResolver {
    */
   pick(options: PickOptions = {}): PickedEndpoint {
     checkArguments.pick('', options);
-    const picked = this.choose(options);
-    if (picked === undefined) throw this.noInstance();
+    const { clock } = this.#parts;
+    const startMs = clock.monotonicMs();
+    const picked = this.choose(options, startMs);
+    if (picked === undefined) {
+      this.counted(0, true);
+      throw this.noInstance();
+    }
     const { id } = picked;
     this.started(id);
     let isOpen = true;
     const done = (outcome: Outcome = {}): void => {
-      if (isOpen) this.ended(id, outcome);
+      if (!isOpen) return;
       isOpen = false;
+      const endMs = clock.monotonicMs();
+      this.#balancer.ended(id, endMs, outcome);
+      this.counted(endMs - startMs, outcome.failed === true || outcome.erred === true);
     };
     const cut = picked.cluster === undefined ? undefined : this.#fallback.cutOf(picked.cluster);
     return cut === undefined ? { ...picked, done } : { ...picked, done, cut };
@@ -115,8 +135,8 @@ export class ServiceResolver {
    * As `pick`, for gRPC: a channel asks before it knows whether the call begins.
    * @internal
    */
-  choose(options: PickOptions): ResolvedEndpoint | undefined {
-    const picked = this.#balancer.pick(this.#parts.clock.monotonicMs(), options);
+  choose(options: PickOptions, nowMs: number = this.#parts.clock.monotonicMs()): ResolvedEndpoint | undefined {
+    const picked = this.#balancer.pick(nowMs, options);
     return picked && endpointOf(picked.instance);
   }
 
@@ -128,6 +148,39 @@ export class ServiceResolver {
   /** @internal */
   ended(id: string, outcome: Outcome): void {
     this.#balancer.ended(id, this.#parts.clock.monotonicMs(), outcome);
+  }
+
+  /**
+   * For the map.
+   * @internal
+   */
+  counted(durationMs: number, isError: boolean): void {
+    this.#meter?.add(durationMs, isError);
+  }
+
+  /** @internal */
+  get spans(): ClientSpans | undefined {
+    return this.#parts.spans;
+  }
+
+  /**
+   * Adds to a span what only the resolver knows.
+   * @internal
+   */
+  describe(span: CallSpan, picked: ResolvedEndpoint | undefined, attempts: number): void {
+    this.#leftOut ??= leftOutOf([...this.#candidates.values()], this.#reachable, avoidedMax);
+    const failing = this.#balancer.avoided(this.#parts.clock.monotonicMs()).slice(0, avoidedMax);
+    const avoided = [...failing.map(({ id }) => `${id}: calls have failed`), ...this.#leftOut].slice(0, avoidedMax);
+    span.set({
+      'rollcall.namespace': this.#options.namespace,
+      'rollcall.service': this.service,
+      'rollcall.instance.id': picked?.id,
+      'rollcall.instance.version': picked?.version || undefined,
+      'rollcall.instance.zone': picked?.zone || undefined,
+      'rollcall.attempts': attempts,
+      'rollcall.avoided': avoided.length === 0 ? undefined : avoided,
+    });
+    if (picked !== undefined) span.setPeer(picked.address, picked.port);
   }
 
   /**
@@ -154,7 +207,7 @@ export class ServiceResolver {
 
   /** How many of them get no calls now, because calls to them have failed. */
   get avoided(): number {
-    return this.#balancer.avoided(this.#parts.clock.monotonicMs());
+    return this.#balancer.avoided(this.#parts.clock.monotonicMs()).length;
   }
 
   /**
@@ -203,6 +256,7 @@ export class ServiceResolver {
 
   /** Ends the watch. `pick` goes on with the last instances. */
   close(): void {
+    if (this.#meter !== undefined && !this.#closed) this.#meter.users -= 1;
     this.#closed = true;
     this.#options.signal?.removeEventListener('abort', this.#close);
     this.#retryTimer?.cancel();
@@ -236,6 +290,9 @@ export class ServiceResolver {
   #changed(set: WatchedSet, changes: readonly SetChange[]): void {
     if (set !== this.#set) {
       this.#set = set;
+      const { cluster, namespace } = this.#options;
+      if (!cluster && !this.#closed)
+        this.#meter ??= this.#parts.reporter?.meterOf({ namespace, service: this.service });
       this.#candidates.clear();
       for (const instance of set.instances.values()) this.#put(instance);
     } else if (changes.length === 0) {
@@ -282,6 +339,7 @@ export class ServiceResolver {
     const set = this.#options.cluster ? (there?.set ?? callableSet([])) : this.#fallback.mix(callableSet(all));
     const parts = calledParts(set, all, { zone, seed: this.#caller, limit });
     this.#degraded = set.degraded;
+    this.#leftOut = undefined;
     this.#isRouted = set.instances.some(({ cluster, route }) => (route ?? cluster) !== undefined);
     const endpointsOf = (some: typeof parts): ResolvedEndpoint[] =>
       some.flatMap(({ targets }) => targets.map(({ instance }) => endpointOf(instance)));

@@ -20,6 +20,7 @@ export interface RegistrySessionOptions extends Omit<SessionLinkOptions, 'listen
   readonly session: session.SessionOptions;
   /** How long `close` may take by default. */
   readonly closeTimeoutMs: number;
+  readonly onRegistered?: (name: { readonly namespace: string; readonly service: string }) => void;
   readonly onGone: (session: RegistrySession) => void;
 }
 
@@ -126,6 +127,7 @@ export class RegistrySession implements session.Session {
       throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', message);
     }
     const { result, header } = await this.#call({ kind: 'register', name, spec: sessionSpec(instance) }, options);
+    this.#options.onRegistered?.(name);
     return { header, incarnation: result.incarnation, replaced: result.status === 'replaced' };
   }
 

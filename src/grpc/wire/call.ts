@@ -68,6 +68,10 @@ export class WireCall extends EventEmitter implements StreamListener {
     return this.#origin.connectionId;
   }
 
+  getPath(): string {
+    return this.metadata.path;
+  }
+
   getPeer(): string {
     return this.#origin.peer;
   }

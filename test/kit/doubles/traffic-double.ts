@@ -1,5 +1,6 @@
 import { Admission } from '../../../src/api/admission.ts';
 import { ClusterView } from '../../../src/api/cluster-view.ts';
+import { LocalCallers } from '../../../src/api/local-callers.ts';
 import { noRemotes } from '../../../src/api/remote-types.ts';
 import { ServiceView } from '../../../src/api/service-view.ts';
 import { ReplicatedTrafficApi } from '../../../src/api/traffic-api.ts';
@@ -8,6 +9,7 @@ import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { CheckReport, HealthReport } from '../../../src/health/types.ts';
+import type { Lifetime } from '../../../src/state-machine/types.ts';
 import { metaOf, specRevisionOf } from '../../../src/state-machine/view-codec.ts';
 import { ReplicaDouble } from './replica-double.ts';
 
@@ -21,18 +23,27 @@ export function loneCluster(replica: ReplicaDouble, access?: Access): ClusterVie
   return new ClusterView({ view, remotes: noRemotes, replica, clock: replica.clock, clusterName: 'dc1', access });
 }
 
+/** Of a member without sessions. */
+export function localCallers(replica: ReplicaDouble, access?: Access): LocalCallers {
+  return new LocalCallers({ state: () => replica.state, clock: replica.clock, access, sessions: () => [] });
+}
+
 /** The use cases of Traffic on one member, with a real state, and checks that find what a test says. */
 export class TrafficDouble {
   readonly replica = new ReplicaDouble();
   readonly checks: CheckReport[] = [];
   readonly reports: HealthReport[] = [];
+  readonly callers: LocalCallers;
   readonly api: ReplicatedTrafficApi;
 
   constructor({ level = 6, access }: { readonly level?: number; readonly access?: Access } = {}) {
     this.replica.driver.raiseLevel(level);
     const { replica } = this;
     const view = new ServiceView({ replica, access });
+    this.callers = localCallers(replica, access);
     this.api = new ReplicatedTrafficApi({
+      callers: this.callers,
+      clock: replica.clock,
       replica: this.replica,
       hub: this.replica.hub,
       view,
@@ -51,14 +62,18 @@ export class TrafficDouble {
   }
 
   /** Registers an instance of default/web. */
-  register(id: string, changes: rollcall.v1.InstanceSpec.$Properties = {}): void {
+  register(
+    id: string,
+    changes: rollcall.v1.InstanceSpec.$Properties = {},
+    lifetime: Lifetime = { kind: 'persistent' },
+  ): void {
     const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
     const name = { namespace: 'default', service: 'web', id };
     this.replica.driver.apply({
       kind: 'register',
       name,
       spec: v1.InstanceSpec.encode({ ...name, endpoints, ...changes }).finish(),
-      lifetime: { kind: 'persistent' },
+      lifetime,
       ifAbsent: false,
       ifIncarnation: 0,
     });

@@ -1,0 +1,38 @@
+import * as z from 'zod';
+import { count, document, flag, list, part, text } from './json-parts.ts';
+
+// What `rollcall trace` and `map` print with `--output json`.
+
+export const callDocuments = {
+  'rollcall.trace.v1': document('rollcall.trace.v1', {
+    namespace: text('as asked for'),
+    service: text('as asked for'),
+    steps: list(
+      part('trace-step', {
+        step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls` or `answer`'),
+        ms: count('how long it took'),
+        ok: flag('false: the call has failed here'),
+        text: text('what happened, for people'),
+      }),
+      'in their order',
+    ),
+  }),
+  'rollcall.map.v1': document('rollcall.map.v1', {
+    arrows: list(
+      part('map-arrow', {
+        caller: text('as `namespace/service`; empty: only `identity` is known'),
+        identity: text('such as `cert:shop` or `anonymous`; empty if there is a `caller`'),
+        target: text('the service that is called, as `namespace/service`'),
+        programs: count('of the caller that follow the service'),
+        reporting: count('those of them that count their calls; 0: nothing is known about calls'),
+        callsPerMinute: count('each attempt counts'),
+        errorsPerMinute: count('those of them that have failed'),
+        meanUs: count('their mean duration, in microseconds'),
+        slowestUs: count('the longest one'),
+      }),
+      'by caller, then by service; only those between services that you may read',
+    ),
+    truncated: flag('there are more: those with the fewest errors and calls are left out'),
+    silentMembers: list(z.string(), 'members that did not answer: their clients are missing'),
+  }),
+};

@@ -1,0 +1,68 @@
+import type { Command } from 'commander';
+import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { MapArrow } from '../../client/types.ts';
+import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { callerText, figuresOf, shortName } from '../output/map-text.ts';
+import type { Column } from '../output/output.ts';
+
+const examples = `
+Examples:
+  rollcall map
+  rollcall map payments
+  rollcall map --output json`;
+
+const columns: readonly Column<MapArrow>[] = [
+  { title: 'CALLER', cell: callerText },
+  { title: 'SERVICE', cell: ({ target }) => shortName(target) },
+  { title: 'PROGRAMS', cell: ({ programs }) => `${programs}` },
+  { title: 'CALLS', cell: (arrow) => figuresOf(arrow).rate },
+  { title: 'ERRORS', cell: (arrow) => figuresOf(arrow).errors },
+  { title: 'MEAN', cell: (arrow) => figuresOf(arrow).mean },
+  { title: 'SLOWEST', cell: (arrow) => figuresOf(arrow).slowest },
+];
+
+export function addMapCommand(program: Command, io: CliIo): void {
+  program
+    .command('map [service]')
+    .summary('show who calls whom')
+    .description(
+      'Shows which programs follow which services, in all namespaces. The client library and the gateway add the ' +
+        'rate, errors and time of their calls. With a service, shows only its callers and what it calls.',
+    )
+    .addHelpText('after', examples)
+    .action(async (service: string | undefined, _flags: object, command: Command) => {
+      const context = contextOf(command, io);
+      const { namespace, output } = context;
+      const map = await withAnswers(context, (client) => client.map({ namespace, service }));
+      const { arrows, silentMembers, truncated } = map;
+      if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
+      if (arrows.length > 0) await output.columns(columns, arrows, false);
+      else
+        output.message(
+          `no program follows ${service ?? 'a service'}; the map lacks callers that only ask now and then`,
+        );
+      if (truncated) output.message('some arrows are left out; `rollcall map SERVICE` has all of one service');
+      for (const member of silentMembers) output.message(`member ${member} does not answer: its clients are missing`);
+    });
+}
+
+/** Callers that are named before a drain; the rest are counted. */
+const namedMax = 10;
+
+/** Says who calls a service. Says nothing if the map cannot be read in time: a drain must not wait for it. */
+export async function tellCallers(client: RollcallClient, context: CliContext, service: string): Promise<void> {
+  const { namespace, output } = context;
+  try {
+    const { arrows } = await client.map({ namespace, service, signal: AbortSignal.timeout(1_000) });
+    const callers = arrows
+      .filter(({ target }) => target === `${namespace}/${service}`)
+      .toSorted((a, b) => b.callsPerMinute - a.callsPerMinute)
+      .map((arrow) => `${callerText(arrow)}${arrow.reporting === 0 ? '' : ` (${figuresOf(arrow).rate})`}`);
+    const more = callers.length > namedMax ? ` and ${callers.length - namedMax} more` : '';
+    if (callers.length > 0) output.message(`${service} is called by ${callers.slice(0, namedMax).join(', ')}${more}`);
+  } catch (error) {
+    // Whoever may drain need not be allowed to read, and older members have no map.
+    if (!(error instanceof ClientError)) throw error;
+  }
+}

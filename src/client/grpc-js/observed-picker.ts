@@ -1,0 +1,68 @@
+import type { experimental, Metadata } from '@grpc/grpc-js';
+import type { CallSpan, TraceContext } from '../../base/call-span.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { ServiceResolver } from '../resolve/service-resolver.ts';
+import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
+import type { Grpc } from './grpc-module.ts';
+
+/** The service of a channel. */
+export interface ObservedService {
+  readonly resolver: ServiceResolver;
+  readonly clock: Clock;
+  /** @param address `host:port`, as grpc-js writes it. */
+  endpointAt(address: string): ResolvedEndpoint | undefined;
+}
+
+/** UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, INTERNAL, UNAVAILABLE and DATA_LOSS speak against an instance. */
+export const faultCodes: ReadonlySet<number> = new Set([2, 4, 8, 13, 14, 15]);
+
+/** By what grpc-js keeps for each call. A call that has waited, or is repeated, is picked outside its trace. */
+const traces = new WeakMap<object, { readonly parent: TraceContext; attempts: number }>();
+
+/** Counts each attempt for the map, and gives it a span. */
+export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: ObservedService): experimental.Picker {
+  const { COMPLETE, QUEUE } = grpc.experimental.PickResultType;
+  const { clock, resolver } = of;
+  const end = (span: CallSpan | undefined, durationMs: number, code: number): void => {
+    resolver.counted(durationMs, faultCodes.has(code));
+    const name = grpc.status[code] ?? 'UNKNOWN';
+    if (span?.isRecording) span.set({ 'rpc.system.name': 'grpc', 'rpc.status_code': name });
+    span?.end(code === 0 ? undefined : name);
+  };
+  return {
+    pick: (args) => {
+      const { extraPickInfo, metadata } = args;
+      const { spans } = resolver;
+      let trace = spans && traces.get(extraPickInfo);
+      if (spans !== undefined && trace === undefined) {
+        traces.set(extraPickInfo, (trace = { parent: spans.parent(traceIn(metadata)), attempts: 0 }));
+      }
+      const result = picker.pick(args);
+      const { onCallEnded, pickResultType, subchannel } = result;
+      const isComplete = pickResultType === COMPLETE;
+      if (pickResultType === QUEUE || (!isComplete && metadata.getOptions().waitForReady)) return result;
+      const span = trace && spans?.begin(resolver.service, trace.parent);
+      if (trace && span?.isRecording) {
+        resolver.describe(span, of.endpointAt(subchannel?.getAddress() ?? ''), (trace.attempts += 1));
+      }
+      if (!isComplete) {
+        end(span, 0, grpc.status.UNAVAILABLE);
+        return result;
+      }
+      if (span !== undefined) for (const [name, value] of Object.entries(span.headers())) metadata.set(name, value);
+      const startMs = clock.monotonicMs();
+      return {
+        ...result,
+        onCallEnded: (code, details, trailer) => {
+          onCallEnded?.(code, details, trailer);
+          end(span, clock.monotonicMs() - startMs, code);
+        },
+      };
+    },
+  };
+}
+
+/** Instrumentation of grpc-js has named the trace already. */
+function traceIn(metadata: Metadata): object | undefined {
+  return metadata.get('traceparent').length === 0 ? undefined : metadata.getMap();
+}
