@@ -2,7 +2,21 @@
 // import by `import()` is in further scripts, which the page loads when it needs them.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { build, type Metafile } from 'esbuild';
+import { build, type Metafile, type Plugin } from 'esbuild';
+
+/**
+ * Calls of `h` are shorter than those of the automatic runtime, which ui/tsconfig.json names for the types. The option
+ * `inject` would give `h` to the late scripts too, and so move preact into a further file.
+ */
+const classicJsx: Plugin = {
+  name: 'classic-jsx',
+  setup: (build) => {
+    build.onLoad({ filter: /\.tsx$/ }, ({ path }) => ({
+      contents: `${readFileSync(path, 'utf8')}\nimport { Fragment as jsxFragment, h as jsxElement } from 'preact';`,
+      loader: 'tsx',
+    }));
+  },
+};
 
 export async function buildPage(
   root: string,
@@ -21,7 +35,8 @@ export async function buildPage(
     platform: 'browser',
     target: ['chrome123', 'firefox120', 'safari17.5'],
     loader: { '.svg': 'copy' },
-    tsconfig: 'ui/tsconfig.json',
+    tsconfigRaw: { compilerOptions: { jsx: 'react', jsxFactory: 'jsxElement', jsxFragmentFactory: 'jsxFragment' } },
+    plugins: [classicJsx],
     metafile: true,
     logLevel: 'warning',
   });

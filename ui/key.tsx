@@ -1,4 +1,3 @@
-import { structuredPatch } from 'diff';
 import { useRef, useState } from 'preact/hooks';
 import { nextKeyOf } from '../src/client/config/next-key.ts';
 import { call, Refused } from './api.ts';
@@ -6,6 +5,7 @@ import { Time } from './history.tsx';
 import { useCall } from './hooks.ts';
 import { KeyForm } from './key-form.tsx';
 import { useKey } from './key-hooks.ts';
+import { changedLines } from './line-diff.ts';
 import { commandOf, type ConfigJson, valueOf } from './model.ts';
 import { Command, Fold, Terminal, Title, Trouble } from './parts.tsx';
 import { linkToKey } from './route.ts';
@@ -136,21 +136,16 @@ function Difference({ after, before }: { readonly before: ConfigJson | undefined
     return <p class="quiet">The value is no text.</p>;
   }
   if (before === undefined) return <pre tabIndex={0}>{textOf(after)}</pre>;
-  const options = { context: 3, timeout: searchMsMax };
-  const hunks = structuredPatch('', '', textOf(before), textOf(after), '', '', options)?.hunks;
-  if (hunks === undefined) return <p class="quiet">Too much differs from the version before.</p>;
-  if (hunks.length === 0) return <p class="quiet">The value is that of the version before.</p>;
+  const lines = changedLines(textOf(before), textOf(after), searchMsMax);
+  if (lines === undefined) return <p class="quiet">Too much differs from the version before.</p>;
+  if (lines.length === 0) return <p class="quiet">The value is that of the version before.</p>;
   return (
     <pre tabIndex={0} aria-label={`Difference to version ${before.version}`}>
-      {hunks
-        .flatMap(({ lines }) => ['…', ...lines])
-        // Notes about ends of lines say nothing here.
-        .filter((line, i) => i > 0 && !line.startsWith('\\'))
-        .map((line, i) => (
-          <span key={i} class={{ '+': 'added', '-': 'removed' }[line[0] ?? '']}>
-            {line}
-          </span>
-        ))}
+      {lines.map((line, i) => (
+        <span key={i} class={{ '+': 'added', '-': 'removed' }[line[0] ?? '']}>
+          {line}
+        </span>
+      ))}
     </pre>
   );
 }
