@@ -4,6 +4,7 @@ import { signIn } from './api.ts';
 import { Cluster, ClusterSwitch, RemoteService, type RemotesJson } from './clusters.tsx';
 import { Configuration } from './configuration.tsx';
 import { useCall, useTicks } from './hooks.ts';
+import { CallMap } from './map.tsx';
 import { Members, MembersLine, type StatusJson } from './members.tsx';
 import { SignIn, signedIn } from './parts.tsx';
 import { useRoute } from './route.ts';
@@ -57,6 +58,9 @@ function Session() {
           <a href="#/" aria-current={['', 'service'].includes(view) ? 'page' : undefined}>
             Services
           </a>
+          <a href="#/map" aria-current={view === 'map' ? 'page' : undefined}>
+            Map
+          </a>
           <a href="#/configuration" aria-current={view === 'configuration' ? 'page' : undefined}>
             Configuration
           </a>
@@ -86,6 +90,8 @@ function Session() {
         )
       ) : view === 'service' && service !== '' ? (
         <Service key={`${namespace}/${service}`} namespace={namespace} service={service} id={id} />
+      ) : view === 'map' ? (
+        <CallMap key={`${namespace}/${service}`} namespace={namespace} service={service} />
       ) : view === 'configuration' ? (
         <Configuration namespace={namespace || 'default'} name={service} />
       ) : view === 'sync' ? (

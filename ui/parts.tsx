@@ -211,7 +211,7 @@ export function Fold({ children, summary }: FoldProps) {
 }
 
 const marks = ['✓', '!', '–', '✕'];
-const looks = ['good', 'fair', 'bad', 'bad'];
+export const looks = ['good', 'fair', 'bad', 'bad'];
 
 /** Besides the text that says the same. */
 export function Mark({ level }: { readonly level: number }) {

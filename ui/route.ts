@@ -11,9 +11,14 @@ export function useRoute(): readonly string[] {
   return hash.replace(/^#\/?/, '').split('/').filter(Boolean).map(decoded);
 }
 
-export function linkTo(namespace: string, service: string, id?: string): string {
-  const names = ['service', namespace, service, ...(id === undefined ? [] : [id])];
+/** The names may have any characters. */
+export function linkOf(...names: readonly string[]): string {
   return `#/${names.map(encodeURIComponent).join('/')}`;
+}
+
+/** Of a service, or of one of its instances. */
+export function linkTo(...names: readonly [namespace: string, service: string, ...id: string[]]): string {
+  return linkOf('service', ...names);
 }
 
 /** Of another cluster, or of a service there. */
@@ -21,13 +26,11 @@ export function linkToCluster(
   cluster: string,
   names?: { readonly namespace: string; readonly service: string },
 ): string {
-  const parts = ['cluster', cluster, ...(names ? [names.namespace, names.service] : [])];
-  return `#/${parts.map(encodeURIComponent).join('/')}`;
+  return linkOf('cluster', cluster, ...(names ? [names.namespace, names.service] : []));
 }
 
-/** Of a key, which may have any characters. */
 export function linkToKey(namespace: string, key: string): string {
-  return `#/configuration/${encodeURIComponent(namespace)}/${encodeURIComponent(key)}`;
+  return linkOf('configuration', namespace, key);
 }
 
 /** People can write anything there. */

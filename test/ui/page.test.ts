@@ -1,22 +1,17 @@
 // The page for browsers, served by real members, in Chromium.
 import { createHash } from 'node:crypto';
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
-import axe from 'axe-core';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { join } from 'node:path';
+import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { RollcallClient } from '../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../kit/processes/process-cluster.ts';
 import { root } from '../kit/project/project.ts';
 import { startPlace } from '../remote/places.ts';
+import { faultsOf, hasBrowser, postTo, startBrowser } from './browser.ts';
 
-const program = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .map((folder) => join(folder, 'chromium'))
-  .find((path) => existsSync(path));
-const args = ['--disable-background-networking', '--disable-component-update', '--disable-sync'];
 /** An id may have these characters. */
 const hostile = "<img>'`";
 const script = '<script>document.title = "owned"</script>';
@@ -31,9 +26,7 @@ function url(member: number): string {
 }
 
 async function post(path: string, message: object): Promise<void> {
-  const headers = { 'content-type': 'application/json' };
-  const response = await fetch(`${url(0)}/api/v1/${path}`, { method: 'POST', headers, body: JSON.stringify(message) });
-  if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
+  await postTo(url(0), path, message);
 }
 
 function instanceOf(service: string, id: string, more: object = {}): object {
@@ -53,7 +46,7 @@ async function expectText(text: string | RegExp, of: Page = page): Promise<void>
 }
 
 beforeAll(async () => {
-  if (program === undefined) return;
+  if (!hasBrowser) return;
   directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
   const members = await planMembers(3, true);
   // The first member trusts everybody, so that rights can be given.
@@ -64,11 +57,11 @@ beforeAll(async () => {
   await cluster.whole(30_000);
   for (const id of ['web-1', 'web-2', 'web-3']) await register('web', id, { version: '1.4.0' });
   await register('cart', 'cart-1');
-  browser = await chromium.launch({ executablePath: program, args });
+  browser = await startBrowser();
 });
 
 beforeEach(async (context) => {
-  if (program === undefined) context.skip('needs the command chromium');
+  if (!hasBrowser) context.skip('needs the command chromium');
   await page?.close();
   page = await browser.newPage();
   page.setDefaultTimeout(20_000);
@@ -359,12 +352,7 @@ describe('the page', () => {
       await read.goto(`${url(0)}/ui/?${view}#/${view}`);
       await expectText(/leads$/, read);
       for (const form of await read.locator('main summary').all()) await form.click();
-      await read.evaluate(axe.source);
-      for (const colorScheme of ['light', 'dark'] as const) {
-        await read.emulateMedia({ colorScheme });
-        const { violations } = await read.evaluate<{ violations: { id: string; impact: string }[] }>('axe.run()');
-        found.push(...violations.filter(({ impact }) => ['serious', 'critical'].includes(impact)));
-      }
+      found.push(...(await faultsOf(read)).filter(({ impact }) => ['serious', 'critical'].includes(impact)));
     }
     await read.close();
     expect(found).toEqual([]);
