@@ -5,7 +5,7 @@ import { effort } from './test/kit/project/effort.ts';
 const processes = [
   'test/{server,cli,fuzz,remote}/**/*.test.ts',
   'test/client/session-cluster.test.ts',
-  'test/docs/pages.test.ts',
+  'test/docs/*pages.test.ts',
   // It changes the state of its process.
   'test/tracing/client-spans.test.ts',
   'test/testkit/programs.test.ts',

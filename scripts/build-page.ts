@@ -1,4 +1,4 @@
-// Makes the page for browsers, dist/ui: a script, a style sheet and an icon, whose names hold a hash. What the sources
+// Makes the web UI, dist/ui: a script, a style sheet and an icon, whose names hold a hash. What the sources
 // import by `import()` is in further scripts, which the page loads when it needs them.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,5 +1,5 @@
 // Makes dist/ from src/ and ui/: each program in one file of its own, with V8's code of it beside, the libraries with
-// their types, and the page for browsers. What an earlier build left there goes.
+// their types, and the web UI. What an earlier build left there goes.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

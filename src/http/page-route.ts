@@ -30,7 +30,7 @@ const policy = [
 /** The page for people. Its files are read once, with the first request. */
 export function pageRoutes(): readonly Route[] {
   let files: ReadonlyMap<string, Page> | undefined;
-  const text = 'the page for browsers';
+  const text = 'the web UI';
   const byAnyName = 'anybody';
   const toPage: Page = { status: 308, contentType: 'text/plain', body: '', headers: { Location: path } };
   return [

@@ -1,4 +1,4 @@
-// What a sync tells the cluster about itself. The command line and the page for browsers read it.
+// What a sync tells the cluster about itself. The command line and the web UI read it.
 import { formatAge } from '../base/duration.ts';
 
 /** Has a key with the status of each sync, and a lock that its active process holds. */

@@ -14,7 +14,7 @@ const ports = /\b(?:74|80)\d\d\b/g;
 const devMember = '127.0.0.1:7400';
 const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
-const stays = /^(?:npx rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
+const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
 
 /**
  * Does what a page says, in a directory of its own. Ports that are free stand for those of the page, which others may
@@ -30,7 +30,8 @@ export class Reader {
   /** What a page puts into the environment of all that follows. */
   #variables = '';
 
-  static async of(page: string): Promise<Reader> {
+  /** @param program What the command `rollcall` is. */
+  static async of(page: string, program: string = launcher): Promise<Reader> {
     const reader = new Reader();
     const folder = 'cluster-configs/three-members';
     const files = readdirSync(join(root, folder)).map((name) => join(folder, name));
@@ -45,6 +46,8 @@ export class Reader {
     mkdirSync(join(reader.#directory, folder), { recursive: true });
     for (const [i, file] of files.entries()) reader.write(file, texts[i] ?? '');
     mkdirSync(join(reader.#directory, 'node_modules'));
+    mkdirSync(join(reader.#directory, '.bin'));
+    symlinkSync(program, join(reader.#directory, '.bin/rollcall'));
     // As on a terminal: curl shows its progress if something else reads the output.
     writeFileSync(join(reader.#directory, '.curlrc'), 'silent\nshow-error\n');
     symlinkSync(root, join(reader.#directory, 'node_modules/rollcall'));
@@ -66,12 +69,12 @@ export class Reader {
       this.#variables = `${command}; `;
       return;
     }
-    const isMember = command.startsWith('npx rollcall serve ');
+    const isMember = command.startsWith('rollcall serve ');
     if (!isMember) await this.#membersServe();
     const running = this.#start(command);
-    if (command === 'npx rollcall dev') await this.#findMember(running);
+    if (command === 'rollcall dev') await this.#findMember(running);
     if (isMember) this.#membersAreNew = true;
-    else if (command.startsWith('npx rollcall gateway '))
+    else if (command.startsWith('rollcall gateway '))
       await running.until('it to serve', () => running.output.includes('serves'));
     else if (output !== undefined) await this.#compare(running, output);
     if (!stays.test(command)) await expectSuccess(running);
@@ -86,7 +89,7 @@ export class Reader {
     if (port !== undefined) {
       await running.until('a line', () => running.output.includes('\n'));
       await this.type({
-        command: 'npx rollcall discover hello',
+        command: 'rollcall discover hello',
         output: ['...', `... main=http://127.0.0.1:${port} ...`, '...'],
       });
       await running.interrupt('SIGTERM');
@@ -115,9 +118,10 @@ export class Reader {
 
   #start(line: string): TerminalCommand {
     const command = this.#real(line)
-      .replace(/^npx rollcall dev$/, '$& --port 0')
-      .replace(/^npx rollcall /, `exec '${process.execPath}' '${launcher}' `);
-    const env = { ...process.env, ROLLCALL_SERVER: this.#real(this.#members), CURL_HOME: this.#directory };
+      .replace(/^rollcall dev$/, '$& --port 0')
+      .replace(/^rollcall (?!.*(?:[;|]|&&))/s, 'exec $&');
+    const PATH = `${join(this.#directory, '.bin')}:${process.env['PATH']}`;
+    const env = { ...process.env, PATH, ROLLCALL_SERVER: this.#real(this.#members), CURL_HOME: this.#directory };
     const running = new TerminalCommand(this.#variables + command, this.#directory, env);
     this.#commands.push(running);
     return running;
@@ -145,7 +149,7 @@ export class Reader {
   async #membersServe(): Promise<void> {
     if (!this.#membersAreNew) return;
     await waitFor('the members to serve', 40_000, async () =>
-      (await this.#start('npx rollcall status').exitCode()) === 0 ? true : undefined,
+      (await this.#start('rollcall status').exitCode()) === 0 ? true : undefined,
     );
     this.#membersAreNew = false;
   }

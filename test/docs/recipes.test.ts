@@ -9,9 +9,9 @@ import { readText } from '../kit/project/project.ts';
 it('the `reload.sh` of the README lists what can be called, and keeps its list if there is nothing', () => {
   const [, script = ''] = must(/^```\n(#!\/bin\/sh\n.*?)^```$/ms.exec(readText('README.md')), 'a script in README.md');
   const cwd = mkdtempSync(join(tmpdir(), 'rollcall-recipe-'));
-  /** Runs it with an `npx` that answers like `rollcall resolve`. */
+  /** Runs it with a `rollcall` that answers like `rollcall resolve`. */
   const listed = (servers: string, exitCode: number): string => {
-    writeFileSync(join(cwd, 'npx'), `#!/bin/sh\nprintf '${servers}'\nexit ${exitCode}\n`, { mode: 0o755 });
+    writeFileSync(join(cwd, 'rollcall'), `#!/bin/sh\nprintf '${servers}'\nexit ${exitCode}\n`, { mode: 0o755 });
     const run = spawnSync('sh', ['-c', script], {
       cwd,
       encoding: 'utf8',

@@ -1,4 +1,4 @@
-// The page for browsers, served by real members, in Chromium.
+// The web UI, served by real members, in Chromium.
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -432,7 +432,7 @@ export const jsonDocuments = {
   'rollcall.dev.v1': document('rollcall.dev.v1', {
     server: text('address for clients, for `--server`'),
     http: text('address of metrics and health'),
-    web: z.string().nullable().describe('address of the page for browsers, under `/ui/`; null: its port is in use'),
+    web: z.string().nullable().describe('address of the web UI, under `/ui/`; null: its port is in use'),
     consul: z
       .string()
       .nullable()

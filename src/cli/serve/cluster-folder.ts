@@ -309,7 +309,7 @@ ${listed.join('')}${joins}listen:
   client: ${at(own, port)}
   peer: ${at(own, port + 1)}
   http: ${at(own, port + 2)}
-  # A page for browsers, JSON over HTTP and metrics of services: docs/operating/page.md
+  # The web UI, the HTTP API and metrics of services: docs/operating/web-ui.md
   # web: ${at(own, port + 3)}
 # Relative to this file. The member takes renewed files within seconds.
 tls:

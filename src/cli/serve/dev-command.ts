@@ -47,7 +47,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     .option('--data <dir>', 'keep the data in this directory')
     .option(
       '--port <number>',
-      'port for clients; the next three are for peers, HTTP and the page for browsers; 0: any free ports. With the ' +
+      'port for clients; the next three are for peers, HTTP and the web UI; 0: any free ports. With the ' +
         `default, the member also answers Consul's clients at port ${consulPort}, and DNS at port ${dnsPort}`,
       parsePort,
       devPort,
@@ -175,7 +175,7 @@ async function takenPorts(first: number, { output }: CliContext): Promise<Ports>
   const [client, peer, http, web, consul] = probes;
   if (client !== undefined && peer !== undefined && http !== undefined) {
     // Former versions did not need it.
-    if (web === undefined) output.message(`port ${wantedWeb} is in use: there is no page for browsers`);
+    if (web === undefined) output.message(`port ${wantedWeb} is in use: there is no web UI`);
     if (wantedConsul.length > 0 && consul === undefined) {
       output.message(`port ${consulPort} is in use: Consul's clients need the address of this member`);
     }

@@ -1,7 +1,7 @@
 import type { OutputUnit, Schema, SchemaDraft, Validator } from '@cfworker/json-schema';
 import { releasedKeyOf } from './next-key.ts';
 
-// The page for browsers checks by the same rules, so nothing here needs Node.js or gRPC.
+// The web UI checks by the same rules, so nothing here needs Node.js or gRPC.
 
 const schemaLimits = {
   /** Schemas that one change reads at once. */
