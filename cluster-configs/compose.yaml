@@ -31,6 +31,7 @@ x-member: &member
   # Docker without root cannot raise the limit: leave it out there.
   ulimits:
     nice: 30
+  # The image of a release has no Node.js: leave this out there.
   healthcheck:
     test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:7402/healthz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
     interval: 10s

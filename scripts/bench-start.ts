@@ -1,11 +1,11 @@
 // How soon a member serves, how long a command takes, and what idle members cost; `--help` says how to call it.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { endsWithUs, launcher, planMembers, ProcessCluster } from '../test/kit/processes/process-cluster.ts';
+import { commandOf, endsWithUs, launcher, planMembers, ProcessCluster } from '../test/kit/processes/process-cluster.ts';
 import { readOptions, wholeOption } from './command-line.ts';
 import { quantile, usageOf } from './million/member-figures.ts';
 
@@ -13,7 +13,7 @@ const help = `Usage: node --import tsx scripts/bench-start.ts [options]    (afte
 
   --rounds N      starts and commands of each build, in turn (default 9)
   --idle N        seconds from the start of idle members until they are measured, for 20 s; 0: not at all (default 85)
-  --against PATH  the checkout of another build, measured in turn with this one
+  --against PATH  the checkout of another build, or an executable, measured in turn with this one
 `;
 
 const idleSeconds = 20;
@@ -54,8 +54,8 @@ async function serves(http: string): Promise<boolean> {
 /** `rollcall dev` with an empty directory, until /healthz says 200. */
 async function start({ launcher: program }: Build): Promise<Running> {
   const startMs = performance.now();
-  const args = [program, '--output', 'json', 'dev', '--port', '0'];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const command = commandOf(program, ['--output', 'json', 'dev', '--port', '0']);
+  const child = spawn(...command, { stdio: ['ignore', 'pipe', 'inherit'] });
   endsWithUs(child);
   const [said] = (await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])) as [unknown];
   const [, client = '', http = ''] = /"server":"([^"]+)","http":"([^"]+)"/.exec(String(said)) ?? [];
@@ -74,7 +74,7 @@ async function end({ child }: Running): Promise<void> {
 
 function command({ launcher: program }: Build, server: string): number {
   const startMs = performance.now();
-  const run = spawnSync(process.execPath, [program, '--server', server, 'discover', 'web'], { encoding: 'utf8' });
+  const run = spawnSync(...commandOf(program, ['--server', server, 'discover', 'web']), { encoding: 'utf8' });
   if (run.status !== 3) throw new Error(run.stderr);
   return performance.now() - startMs;
 }
@@ -129,7 +129,7 @@ async function main(): Promise<void> {
   const afterSeconds = wholeOption('idle', values.idle);
   const builds: Build[] = [{ name: 'this build', launcher, startMs: [], commandMs: [] }];
   if (values.against !== undefined) {
-    const other = resolve(values.against, 'dist/cli/launcher.cjs');
+    const other = resolve(values.against, statSync(values.against).isFile() ? '' : 'dist/cli/launcher.cjs');
     builds.unshift({ name: 'the other', launcher: other, startMs: [], commandMs: [] });
   }
   for (let round = 0; round < rounds; round++) {

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { planMembers, ProcessCluster } from '../test/kit/processes/process-cluster.ts';
 import { buildClient } from './bench/load-client.ts';
 import { BenchRound, rateRows, type RoundOptions } from './bench/round.ts';
@@ -23,6 +23,7 @@ const help = `Usage: npm run bench -- [options]    (after npm run build; needs L
   --rounds N      rounds of each store (default 5)
   --seconds N     measured time of a rate, after as long a warm-up (default 3)
   --instances N   in the cluster for memory and restart (default 200000)
+  --executable F  members run this file in place of dist/
   --config LINE   a setting of Rollcall's members, such as 'consensusThread: false' or
                   'limits.callsInFlightMax: 4096'; may be repeated
 `;
@@ -41,6 +42,7 @@ const { values } = readOptions({
     rounds: { type: 'string' },
     seconds: { type: 'string' },
     instances: { type: 'string', default: '200000' },
+    executable: { type: 'string' },
     config: { type: 'string', multiple: true, default: [] },
     help: { type: 'boolean', default: false },
   },
@@ -75,6 +77,7 @@ async function clusterOf(store: string, directory: string): Promise<MeasuredClus
     directory,
     members,
     extraConfiguration,
+    ...(values.executable !== undefined && { launcher: resolve(values.executable) }),
     // The client would wait for minutes for a member that has refused its configuration.
     onExit: (id, code) => {
       if (code !== null && code !== 0) refuse(`member ${id} has ended with code ${code}:\n${cluster.logTail(id)}`);

@@ -70,7 +70,11 @@ async function bundle(): Promise<readonly Metafile[]> {
       // Loads a library, which it finds only beside its own modules.
       external: ['classic-level', ...installed],
       plugins,
-      define: { 'import.meta.dirname': '__dirname', 'import.meta.url': 'moduleUrl' },
+      define: {
+        'import.meta.dirname': '__dirname',
+        'import.meta.filename': '__filename',
+        'import.meta.url': 'moduleUrl',
+      },
       banner: { js: isProgram ? `${programFrame.begin}${moduleUrl}` : moduleUrl },
       footer: { js: isProgram ? programFrame.end : '' },
       minify: minify === 'all',
@@ -118,7 +122,7 @@ async function keepCompiled(): Promise<void> {
   if (server !== undefined) {
     const command = async (...args: string[]): Promise<unknown> =>
       once(record('cli/main.cjs', ['--server', server, ...args]), 'exit');
-    await command('register', 'web', '--persistent', '--endpoint', 'main=http://127.0.0.1:8080');
+    await command('register', 'web', '--id', 'web-1', '--persistent', '--endpoint', 'main=http://127.0.0.1:8080');
     // The last one is kept: it does what most commands do.
     await command('discover', 'web');
     await setTimeout(recordedMs);

@@ -33,5 +33,5 @@ export function packageAt(folder: string): BundledPackage {
 /** What the licences of bundled packages ask to be passed on with them. */
 export function noticeOf(packages: readonly BundledPackage[]): string {
   const parts = packages.map(({ name, version, licence, text }) => `${name} ${version} (${licence})\n\n${text}`);
-  return ['The files of dist/ contain these packages.', ...parts].join(`\n\n${'-'.repeat(80)}\n\n`).concat('\n');
+  return ['Rollcall contains these packages.', ...parts].join(`\n\n${'-'.repeat(80)}\n\n`).concat('\n');
 }

@@ -1,27 +1,32 @@
 // Makes what a maintainer publishes: `npm run release -- --help`.
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { readOptions, refuse } from './command-line.ts';
-import { packageAt } from './licences.ts';
+import { type BundledPackage, noticeOf, packageAt } from './licences.ts';
+import { libraryFolderOf, makeArchive, makeDebianPackage, makeImage, sha256Of } from './release/archives.ts';
+import { type Architecture, makeExecutable } from './release/executable.ts';
+import { nodeVersion, unpackNode } from './release/node-binary.ts';
 import { notesOf, webAddress, withAbsoluteLinks } from './release/texts.ts';
 
 const usage = `Usage: npm run release -- [options]
 
-Makes the package, an image file for this machine's architecture, their
-checksums, the dependencies with their licences, and the notes.
+Makes the npm package, and the executable for Linux x64 and arm64 as archive,
+Debian package and image. Adds checksums, a list of contents, and the notes.
+Needs Debian or Ubuntu; docs/releases.md names the packages.
 
   --repository URL   where the sources are, https://...; the package's links lead
                      there (default: the remote "origin")
   --out DIR          default: release
-  --base IMAGE       what the image runs on, and --build-base IMAGE what it is
-                     built on (default: those of the Dockerfile)
-  --no-image         leaves the image out
+  --node DIR         has the archives node-v${nodeVersion}-linux-*.tar.gz of nodejs.org
+                     (default: the copies on npm, checked by their hashes)
+  --development      allows a version that ends in -dev
+  --only-executable  makes only DIR/rollcall, for this machine, of any version
 `;
 
 const root = join(import.meta.dirname, '..');
+const architectures: readonly Architecture[] = ['x64', 'arm64'];
 
 type Manifest = { readonly version: string; readonly dependencies: Readonly<Record<string, string>> };
 
@@ -54,36 +59,41 @@ function pack(out: string, repository: string): string {
   }
 }
 
-function saveImage(out: string, version: string, bases: readonly string[]): void {
-  const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
-  const tag = `rollcall:${version}`;
-  run('docker', ['build', ...bases.flatMap((base) => ['--build-arg', base]), '--tag', tag, '.']);
-  const file = join(out, `rollcall-${version}-linux-${architecture}.tar`);
-  run('docker', ['save', '--output', file, tag]);
-  run('gzip', [file]);
-}
-
-function dependencyList(manifest: Manifest): string {
+function contentsOf(manifest: Manifest, added: readonly BundledPackage[]): string {
   const direct = Object.keys(manifest.dependencies).map((name) => packageAt(join(root, 'node_modules', name)));
   const notice = readFileSync(join(root, 'dist/third-party-licences.txt'), 'utf8');
-  const bundled = [...notice.matchAll(/^-{80}\n\n(.*)$/gm)].map(([, line = '']) => line);
-  return [
-    'Installed with the package:',
-    ...direct.map(({ name, version, licence }) => `${name} ${version} (${licence})`),
-    '',
-    'Contained in its files:',
-    ...bundled,
-    '',
-  ].join('\n');
+  const lineOf = ({ name, version, licence }: BundledPackage): string => `${name} ${version} (${licence})`;
+  const libraries = run('dpkg-query', ['--show', 'libc6', 'libc6-*-cross', 'libstdc++6', 'libstdc++6-*-cross']);
+  const parts = {
+    'In the npm package and in the executables': [...notice.matchAll(/^-{80}\n\n(.*)$/gm)].map(([, line = '']) => line),
+    'Installed with the npm package': direct.map(lineOf),
+    'Only in the executables': added.map(lineOf),
+    'Only in the images, from these packages of the distribution': libraries.match(/^\S+\t\S+$/gm) ?? [],
+  };
+  return Object.entries(parts)
+    .map(([title, lines]) => `${title}:\n${lines.join('\n')}\n`)
+    .join('\n');
+}
+
+/** Returns the folder with what goes beside each executable. */
+function gatherDocuments(folder: string, added: readonly BundledPackage[]): string {
+  for (const name of ['LICENSE', 'CHANGELOG.md', 'cluster-configs', 'proto']) {
+    cpSync(join(root, name), join(folder, name), { recursive: true });
+  }
+  const levelFolder = join(root, 'node_modules/classic-level/deps');
+  const native = ['leveldb/leveldb-1.20/LICENSE', 'snappy/snappy/COPYING'].map((file) => join(levelFolder, file));
+  const notices = [join(root, 'dist/third-party-licences.txt'), ...native].map((file) => readFileSync(file, 'utf8'));
+  writeFileSync(join(folder, 'third-party-licences.txt'), [...notices, noticeOf(added)].join('\n'));
+  return folder;
 }
 
 const { values } = readOptions({
   options: {
     repository: { type: 'string' },
     out: { type: 'string', default: 'release' },
-    base: { type: 'string' },
-    'build-base': { type: 'string' },
-    'no-image': { type: 'boolean', default: false },
+    node: { type: 'string' },
+    development: { type: 'boolean', default: false },
+    'only-executable': { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
 });
@@ -91,32 +101,62 @@ if (values.help) {
   process.stdout.write(usage);
   process.exit();
 }
-const remote =
-  values.repository ?? spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: root, encoding: 'utf8' }).stdout;
-const repository = webAddress(remote.trim());
-if (repository === undefined) refuse('no address of the sources; give --repository https://...');
-if (run('git', ['status', '--porcelain']) !== '') refuse('there are changes that are not committed');
-const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest;
-if (manifest.version.endsWith('-dev')) refuse(`${manifest.version} is a development version: see docs/releases.md`);
-const notes = notesOf(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'), manifest.version);
-if (notes === undefined)
-  refuse(`${manifest.version} is released, and CHANGELOG.md has newer changes: raise the version`);
+const own = architectures.find((each) => each === process.arch && process.platform === 'linux');
+if (own === undefined) refuse('executables are made on Linux, x64 or arm64');
 const out = resolve(root, values.out);
-if (existsSync(out) && readdirSync(out).length > 0) refuse(`${out} is not empty`);
-mkdirSync(out, { recursive: true });
+const work = mkdtempSync(join(tmpdir(), 'rollcall-release-'));
+process.once('exit', () => rmSync(work, { recursive: true, force: true }));
+
+/** Builds dist/ with the Node.js of the executables, and returns its folder. */
+function buildWithNode(architecture: Architecture): string {
+  const folder = unpackNode(architecture, work, values.node);
+  run(join(folder, 'bin/node'), ['--import', 'tsx', 'scripts/build.ts']);
+  mkdirSync(out, { recursive: true });
+  return folder;
+}
+
+async function release(native: Architecture): Promise<void> {
+  const remote =
+    values.repository ?? spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: root, encoding: 'utf8' }).stdout;
+  const homepage = webAddress(remote.trim());
+  if (homepage === undefined) refuse('no address of the sources; give --repository https://...');
+  if (run('git', ['status', '--porcelain']) !== '') refuse('there are changes that are not committed');
+  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest;
+  const { version } = manifest;
+  if (version.endsWith('-dev') && !values.development)
+    refuse(`${version} is a development version: see docs/releases.md`);
+  const notes = notesOf(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'), version);
+  if (notes === undefined) refuse(`${version} is released, and CHANGELOG.md has newer changes: raise the version`);
+  if (existsSync(out) && readdirSync(out).length > 0) refuse(`${out} is not empty`);
+  const missing = architectures.find((each) => libraryFolderOf(each) === undefined);
+  if (missing !== undefined) refuse(`this machine has no libraries for ${missing}: see docs/releases.md`);
+  const makerFolder = buildWithNode(native);
+  pack(out, homepage);
+  for (const architecture of architectures) {
+    const folder = architecture === native ? makerFolder : unpackNode(architecture, work, values.node);
+    const [executable, node] = [join(work, `rollcall-${architecture}`), join(folder, 'bin/node')];
+    const packages = await makeExecutable({
+      out: executable,
+      architecture,
+      node,
+      maker: join(makerFolder, 'bin/node'),
+    });
+    const text = readFileSync(join(folder, 'LICENSE'), 'utf8');
+    const added = [{ name: 'Node.js', version: nodeVersion, licence: 'MIT and others', text }, ...packages];
+    const documents = gatherDocuments(join(work, 'documents'), added);
+    const made = { version, architecture, executable, documents, homepage, out, work };
+    for (const make of [makeArchive, makeDebianPackage, makeImage]) make(made);
+    writeFileSync(join(out, 'contents.txt'), contentsOf(manifest, added));
+  }
+  writeFileSync(join(out, 'notes.md'), withAbsoluteLinks(notes, homepage));
+  const sums = readdirSync(out).map((name) => `${sha256Of(join(out, name))}  ${name}\n`);
+  writeFileSync(join(out, 'SHA256SUMS'), sums.join(''));
+}
+
+if (values['only-executable']) {
+  const node = join(buildWithNode(own), 'bin/node');
+  await makeExecutable({ out: join(out, 'rollcall'), architecture: own, node, maker: node });
+} else await release(own);
+// The cached code is that of another Node.js now.
 run('npm', ['run', 'build']);
-pack(out, repository);
-const { base, 'build-base': buildBase = base } = values;
-const bases = base === undefined ? [] : [`BASE=${base}`, `BUILD_BASE=${buildBase}`];
-if (!values['no-image']) saveImage(out, manifest.version, bases);
-writeFileSync(join(out, 'dependencies.txt'), dependencyList(manifest));
-writeFileSync(join(out, 'notes.md'), withAbsoluteLinks(notes, repository));
-const names = readdirSync(out).sort();
-const sums = names.map(
-  (name) =>
-    `${createHash('sha256')
-      .update(readFileSync(join(out, name)))
-      .digest('hex')}  ${name}`,
-);
-writeFileSync(join(out, 'SHA256SUMS'), `${sums.join('\n')}\n`);
-process.stdout.write(`${[...names, 'SHA256SUMS'].map((name) => join(values.out, name)).join('\n')}\n`);
+for (const name of readdirSync(out)) process.stdout.write(`${join(values.out, name)}\n`);

@@ -50,7 +50,7 @@ describe('the repository is tidy', () => {
   });
 
   it('has no file that nothing imports', () => {
-    const builders = ['scripts/build.ts', 'scripts/build-client.ts'].map(readText);
+    const builders = ['scripts/build.ts', 'scripts/build-client.ts', 'scripts/release/executable.ts'].map(readText);
     const entries = [...entryFiles(readText('package.json')), ...builders.flatMap(programFiles)];
     expect(deadFiles(sources, entries)).toEqual([]);
   });

@@ -82,8 +82,8 @@ export class LocalCallers {
     const seen = new Set<string>();
     for (const [origin, { digests, identity, intervalMs, name, untilMs }] of this.#reports) {
       if (untilMs <= nowMs) continue;
-      const caller = this.#believed(identity, name) || (names.get(origin) ?? '');
-      names.set(origin, caller);
+      const caller = this.#believed(identity, name) || (names.get(`${origin} ${identity}`) ?? '');
+      names.set(`${origin} ${identity}`, caller);
       const perMinute = (count: number): number => Math.ceil((count * 60_000) / intervalMs);
       for (const { calls, errors, slowestUs, target, totalUs } of digests) {
         seen.add(`${origin} ${target}`);
@@ -103,13 +103,13 @@ export class LocalCallers {
     for (const source of this.#sources) {
       for (const { claim = '', identity, origin, target } of source()) {
         if (seen.size === seen.add(`${origin} ${target}`).size) continue;
-        const caller = this.#believed(identity, claim) || (names.get(origin) ?? '');
+        const caller = this.#believed(identity, claim) || (names.get(`${origin} ${identity}`) ?? '');
         yield { caller, identity: caller === '' ? identity : '', target, programs: 1, ...unreported };
       }
     }
   }
 
-  /** The service that each connection keeps registered. */
+  /** The service that each connection keeps registered, by origin and identity. */
   #registrants(nowMs: number): Map<string, string> {
     const state = this.#options.state();
     const names = new Map<string, string>();
@@ -118,7 +118,7 @@ export class LocalCallers {
       const [name, ...others] = new Set(instances.map(serviceTarget));
       if (name === undefined || others.length > 0 || instances.length > ownInstancesMax) return;
       const believed = this.#believed(identity, name);
-      if (believed !== '') names.set(origin, believed);
+      if (believed !== '') names.set(`${origin} ${identity}`, believed);
     };
     for (const [origin, renewer] of this.#renewers) {
       // Later, another program may have a connection from the same port.

@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { createRequire, isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
+import { executableRoot, isInExecutable, readPackageFile } from './system-files.ts';
 
 const sumBytes = 4;
 
@@ -13,6 +13,7 @@ export const programFrame = {
 };
 
 export interface RunningProgram {
+  readonly exports: unknown;
   /** What its cache file is to hold: V8's code of all functions that were called until now. */
   cache(): Buffer;
 }
@@ -24,7 +25,7 @@ export function cacheFileOf(file: string): string {
 
 /** Whether it has written that for the program as it is, and for this Node. */
 export function hasCache(file: string): boolean {
-  return readCache(file, readFileSync(file)) !== undefined;
+  return readCache(file, readPackageFile(file)) !== undefined;
 }
 
 /**
@@ -32,15 +33,16 @@ export function hasCache(file: string): boolean {
  * was made for this very source by this Node. Writes nothing.
  */
 export function runProgram(file: string): RunningProgram {
-  const source = readFileSync(file);
+  const source = readPackageFile(file);
   const cachedData = readCache(file, source);
   const options = cachedData === undefined ? { filename: file } : { filename: file, cachedData };
   // esbuild writes ASCII alone.
   const script = new Script(source.toString('latin1'), options);
   const body = script.runInThisContext() as (...values: unknown[]) => void;
   const module = { exports: {} };
-  body(module.exports, createRequire(file), module, file, dirname(file));
+  body(module.exports, requireOf(file), module, file, dirname(file));
   return {
+    exports: module.exports,
     cache: () => {
       const code = script.createCachedData();
       return Buffer.concat([sumOf(source, code), code]);
@@ -48,10 +50,27 @@ export function runProgram(file: string): RunningProgram {
   };
 }
 
+type Packages = Readonly<Record<string, (() => unknown) | undefined>>;
+const bundles = new Map<string, Packages>();
+
+/** `require` for a file of this package. The executable has no node_modules, but the bundles of src/executable. */
+export function requireOf(file: string): (name: string) => unknown {
+  if (!isInExecutable(file)) return createRequire(file);
+  return (name) => {
+    if (isBuiltin(name)) return process.getBuiltinModule(name);
+    const bundle = `${executableRoot}executable/${name === 'classic-level' ? 'level' : 'packages'}.cjs`;
+    const packages = bundles.get(bundle) ?? (runProgram(bundle).exports as { packages: Packages }).packages;
+    bundles.set(bundle, packages);
+    const load = packages[name];
+    if (load !== undefined) return load();
+    throw Object.assign(new Error(`the executable has no package ${name}`), { code: 'MODULE_NOT_FOUND' });
+  };
+}
+
 function readCache(file: string, source: Buffer): Buffer | undefined {
   let cache: Buffer;
   try {
-    cache = readFileSync(cacheFileOf(file));
+    cache = readPackageFile(cacheFileOf(file));
   } catch {
     return undefined;
   }

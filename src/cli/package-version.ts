@@ -1,8 +1,9 @@
-import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readPackageFile } from '../base/system-files.ts';
 
 /** The version of this package. `src/cli` and `dist/cli` lie equally deep, so the path holds for both. */
 export function packageVersion(): string {
-  const manifest: unknown = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+  const manifest: unknown = JSON.parse(String(readPackageFile(join(import.meta.dirname, '../../package.json'))));
   const version = typeof manifest === 'object' && manifest !== null && 'version' in manifest ? manifest.version : '';
   return typeof version === 'string' ? version : '';
 }

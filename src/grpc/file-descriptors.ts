@@ -1,9 +1,9 @@
 import type protobuf from 'protobufjs';
 import type descriptor from 'protobufjs/ext/descriptor.js';
-import { readdirSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join, relative } from 'node:path';
 import { must } from '../base/assert.ts';
+import { listPackageFolder, readPackageFile } from '../base/system-files.ts';
+import { requireOf } from '../base/system-program.ts';
 
 /** The proto files of this package: as far from src/grpc as from dist/grpc. */
 const protoFolder = join(import.meta.dirname, '../../proto');
@@ -16,7 +16,7 @@ interface Packages {
   readonly protobufjs: typeof protobuf;
   readonly 'protobufjs/ext/descriptor.js': typeof descriptor;
 }
-const load = createRequire(import.meta.url) as <Name extends keyof Packages>(name: Name) => Packages[Name];
+const load = requireOf(import.meta.filename) as <Name extends keyof Packages>(name: Name) => Packages[Name];
 
 type File = Required<
   Pick<descriptor.IFileDescriptorProto, 'name' | 'package' | 'syntax' | 'messageType' | 'enumType' | 'service'>
@@ -27,12 +27,19 @@ type File = Required<
  * to the output of protoc, because tools such as grpcurl check it.
  */
 export function fileDescriptors(): Buffer[] {
-  const { Enum, Namespace, Root, Service, Type } = load('protobufjs');
+  const { Enum, Namespace, Root, Service, Type, util } = load('protobufjs');
   const { FileDescriptorProto } = load('protobufjs/ext/descriptor.js');
   const root = new Root();
   root.resolvePath = (_origin, target) => join(protoFolder, target);
-  const names = readdirSync(join(protoFolder, publicFolder)).filter((name) => name.endsWith('.proto'));
-  root.loadSync([...names.sort().map((name) => `${publicFolder}/${name}`), detailsFile], { keepCase: true });
+  const names = listPackageFolder(join(protoFolder, publicFolder)).filter((name) => name.endsWith('.proto'));
+  // This is the only way to tell protobufjs how to read a file.
+  const { fs } = util;
+  util.fs = { readFileSync: readPackageFile };
+  try {
+    root.loadSync([...names.sort().map((name) => `${publicFolder}/${name}`), detailsFile], { keepCase: true });
+  } finally {
+    util.fs = fs;
+  }
   root.resolveAll();
 
   const files = new Map<string, File>();

@@ -1,7 +1,7 @@
 import type { ServerDuplexStream, ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { ReflectionService } from '@grpc/reflection';
-import { createRequire } from 'node:module';
 import { must } from '../base/assert.ts';
+import { requireOf } from '../base/system-program.ts';
 import { fileDescriptors } from './file-descriptors.ts';
 import type { GrpcService } from './grpc-service.ts';
 import { checkedService } from './standard-requests.ts';
@@ -11,7 +11,7 @@ const reflectionNames = ['grpc.reflection.v1.ServerReflection', 'grpc.reflection
 const methodName = 'ServerReflectionInfo';
 
 /** Loaded on first use, during a call. */
-const load = createRequire(import.meta.url) as (name: '@grpc/reflection') => {
+const load = requireOf(import.meta.filename) as (name: '@grpc/reflection') => {
   readonly ReflectionService: typeof ReflectionService;
 };
 

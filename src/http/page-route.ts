@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
+import { listPackageFolder, readPackageFile } from '../base/system-files.ts';
 import type { Page, Route } from './routes.ts';
 
 /** Made by `npm run build`. The sources and the programs of dist/ are equally deep in the package. */
@@ -53,12 +53,12 @@ export function pageRoutes(): readonly Route[] {
 }
 
 function readFiles(): ReadonlyMap<string, Page> {
-  const pages = readdirSync(folder).map((name): [string, Page] => {
+  const pages = listPackageFolder(folder).map((name): [string, Page] => {
     const contentType = contentTypes[extname(name)] ?? 'application/octet-stream';
     // Other names hold a hash of the contents.
     const age = name === start ? 'no-cache' : 'public, max-age=31536000, immutable';
     const headers = { 'Cache-Control': age, 'Content-Security-Policy': policy, 'Referrer-Policy': 'no-referrer' };
-    return [name, { status: 200, contentType, body: readFileSync(join(folder, name), 'utf8'), headers }];
+    return [name, { status: 200, contentType, body: String(readPackageFile(join(folder, name))), headers }];
   });
   return new Map(pages);
 }

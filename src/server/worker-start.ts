@@ -1,5 +1,6 @@
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { readPackageFile } from '../base/system-files.ts';
 
 const compiled = !import.meta.url.endsWith('.ts');
 
@@ -36,9 +37,10 @@ function startWorker(): Worker {
     return new Worker(new URL('./consensus-worker.ts', import.meta.url), { name, execArgv: process.execArgv });
   }
   // Relative to the parent folder: this module is also bundled into a program in a sibling folder.
-  const [loader, program] = ['../base/system-program.cjs', '../server/consensus-worker.cjs'].map((path) =>
-    JSON.stringify(fileURLToPath(new URL(path, import.meta.url))),
-  );
+  const program = JSON.stringify(join(import.meta.dirname, '../server/consensus-worker.cjs'));
+  // As text, since a thread of the executable can `require` no file.
+  const source = readPackageFile(join(import.meta.dirname, '../base/system-program.cjs')).toString('latin1');
+  const loader = `((module, __filename) => {${source}\nreturn module.exports;})({}, ${program})`;
   // The options of this process are only for the main program.
-  return new Worker(`require(${loader}).runProgram(${program})`, { name, eval: true, execArgv: [] });
+  return new Worker(`${loader}.runProgram(${program})`, { name, eval: true, execArgv: [] });
 }

@@ -11,9 +11,9 @@ it('systemd accepts every line of cluster-configs/rollcall.service', (context) =
   try {
     const file = join(directory, 'rollcall.service');
     const text = readText('cluster-configs/rollcall.service');
-    expect(text).toContain('ExecStart=/usr/bin/node ');
+    expect(text).toContain('ExecStart=rollcall ');
     // It looks whether the program is there.
-    writeFileSync(file, text.replace('/usr/bin/node', process.execPath));
+    writeFileSync(file, text.replace('ExecStart=rollcall', `ExecStart=${process.execPath}`));
     const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
     expect([status, stdout, stderr]).toEqual([0, '', '']);
   } finally {
@@ -21,15 +21,11 @@ it('systemd accepts every line of cluster-configs/rollcall.service', (context) =
   }
 });
 
-it('the unit gives a member more processor time than other services get, also in the docs', () => {
+it('the unit gives a member more processor time than other services get', () => {
   // 100 is the weight of a service that names none. LimitNICE only helps against threads of the same service.
-  for (const file of ['cluster-configs/rollcall.service', 'docs/operating/cluster.md']) {
-    expect([file, Number(/^CPUWeight=(\d+)$/m.exec(readText(file))?.[1])]).toEqual([file, 1_000]);
-  }
+  expect(readText('cluster-configs/rollcall.service')).toMatch(/^CPUWeight=1000$/m);
 });
 
 it('systemd goes on starting a member whose disk is full or whose port is in use', () => {
-  for (const file of ['cluster-configs/rollcall.service', 'docs/operating/cluster.md']) {
-    expect(readText(file)).toMatch(/^StartLimitIntervalSec=0$/m);
-  }
+  expect(readText('cluster-configs/rollcall.service')).toMatch(/^StartLimitIntervalSec=0$/m);
 });

@@ -15,6 +15,7 @@ const loadedByName: ReadonlySet<string> = new Set([
   '@grpc/grpc-js-xds',
   '@types/dns-packet',
   'pino-pretty',
+  'postject',
   'protobufjs',
   '@biomejs/biome',
   '@types/node',

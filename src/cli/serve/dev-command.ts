@@ -119,7 +119,7 @@ function tellReady(
     'Try, in another terminal:',
     `  ${io.programName} watch${server}`,
     `  ${io.programName} run web --port-env PORT --endpoint 'main=http://127.0.0.1:{port}'${server} \\`,
-    `      -- node -e 'http.createServer((q, a) => a.end("hi\\n")).listen(process.env.PORT)'`,
+    `      -- sh -c 'exec python3 -m http.server --bind 127.0.0.1 $PORT'`,
     `  ${io.programName} discover web${server}`,
     '',
     'Press Ctrl-C to stop.',

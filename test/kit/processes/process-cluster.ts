@@ -27,7 +27,7 @@ export interface ProcessClusterOptions {
   readonly extraConfiguration?: string | ReadonlyMap<string, string>;
   /** Default: the cluster's directory. */
   readonly logDirectory?: string;
-  /** Of the build that the members run. Default: that of this checkout. */
+  /** Of the build that the members run, or an executable. Default: that of this checkout. */
   readonly launcher?: string;
   /**
    * Where the members run, and so where relative paths of their configurations begin. Default: the cluster's
@@ -44,6 +44,15 @@ export interface ProcessClusterOptions {
 }
 
 export const launcher = join(import.meta.dirname, '../../../dist/cli/launcher.cjs');
+
+/** How to start a launcher or an executable. */
+export function commandOf(
+  program: string,
+  args: readonly string[],
+  nodeFlags: readonly string[] = [],
+): [string, string[]] {
+  return program.endsWith('.cjs') ? [process.execPath, [...nodeFlags, program, ...args]] : [program, [...args]];
+}
 
 const living = new Set<ChildProcess>();
 process.on('exit', () => {
@@ -123,10 +132,14 @@ export class ProcessCluster {
     if (this.#processes.has(id)) throw new Error(`member ${id} runs already`);
     const log = openSync(this.logFileOf(id), 'a');
     const configuration = this.#configurationOf(this.#plan(id));
-    const args = [...nodeFlags, this.#options.launcher ?? launcher, 'serve', '--config', configuration, ...flags];
+    const command = commandOf(
+      this.#options.launcher ?? launcher,
+      ['serve', '--config', configuration, ...flags],
+      nodeFlags,
+    );
     const cwd = this.#options.workingDirectory ?? this.#directory;
     const detached = this.#options.detached ?? false;
-    const child = spawn(process.execPath, args, { stdio: ['ignore', log, log], cwd, detached });
+    const child = spawn(...command, { stdio: ['ignore', log, log], cwd, detached });
     closeSync(log);
     this.#processes.set(id, child);
     endsWithUs(child);

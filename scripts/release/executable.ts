@@ -1,0 +1,107 @@
+// Makes `rollcall` as one file: Node.js, with the programs of dist/ and the library of LevelDB inside.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import { build, type BuildOptions, type Plugin } from 'esbuild';
+import type protobuf from 'protobufjs';
+import { assetList, executableRoot } from '../../src/base/system-files.ts';
+import { programFrame } from '../../src/base/system-program.ts';
+import { type BundledPackage, packagesOf } from '../licences.ts';
+
+export type Architecture = 'x64' | 'arm64';
+
+export interface ExecutableOptions {
+  readonly out: string;
+  readonly architecture: Architecture;
+  /** The Node.js that goes into the file. */
+  readonly node: string;
+  /** The same version for this machine. dist/ must have been built by it: only then V8's cached code fits. */
+  readonly maker: string;
+}
+
+const root = join(import.meta.dirname, '../..');
+const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
+const addonLoader = 'src/executable/level-addon.ts';
+const addons = { x64: 'linux-x64/classic-level.node', arm64: 'linux-arm64/classic-level.armv8.node' };
+
+/** A Node.js that keeps its code in a shared library, as that of most distributions does, cannot take a program. */
+export function canHoldProgram(node: string): boolean {
+  return process.platform === 'linux' && readFileSync(node).includes(fuse);
+}
+
+/** Two packages look for files beside their modules. */
+const withoutFiles: Plugin = {
+  name: 'without-files',
+  setup: (bundle) => {
+    bundle.onLoad({ filter: /classic-level\/binding\.js$/ }, () => ({
+      contents: `module.exports = require('./${addonLoader}').loadLevelAddon();`,
+      resolveDir: root,
+    }));
+    bundle.onLoad({ filter: /@grpc\/reflection\/.*reflection-v1(?:alpha)?\.js$/ }, ({ path }) => {
+      const [source, call] = [readFileSync(path, 'utf8'), 'loadSync(protoPath,'];
+      const [, proto] = /'([^']*reflection\.proto)'/.exec(source) ?? [];
+      if (proto === undefined || !source.includes(call)) throw new Error(`${path} reads its proto file in a new way`);
+      const { Root } = createRequire(path)('protobufjs') as typeof protobuf;
+      const types = JSON.stringify(new Root().loadSync(join(dirname(path), proto)).resolveAll());
+      return { contents: source.replace(call, () => `fromJSON(${types},`) };
+    });
+  },
+};
+
+/** Resolves with the packages that the file has beside those of dist/. */
+export async function makeExecutable(options: ExecutableOptions): Promise<readonly BundledPackage[]> {
+  const { architecture, maker, node, out } = options;
+  const work = mkdtempSync(join(tmpdir(), 'rollcall-executable-'));
+  try {
+    const packages = await bundleInto(work);
+    const assets = {
+      ...packageFiles(architecture === process.arch),
+      'executable/level.cjs': join(work, 'level.js'),
+      'executable/packages.cjs': join(work, 'packages.js'),
+      'level.node': join(root, 'node_modules/classic-level/prebuilds', addons[architecture]),
+      [assetList]: join(work, assetList),
+    };
+    writeFileSync(join(work, assetList), Object.keys(assets).join('\n'));
+    // NODE_OPTIONS is meant for the programs that `rollcall run` starts.
+    const flags = { execArgv: ['--disable-sigusr1'], execArgvExtension: 'none', disableExperimentalSEAWarning: true };
+    writeFileSync(join(work, 'sea.json'), JSON.stringify({ main: 'launcher.js', output: 'blob', assets, ...flags }));
+    execFileSync(maker, ['--experimental-sea-config', 'sea.json'], { cwd: work, stdio: 'pipe' });
+    copyFileSync(node, out);
+    chmodSync(out, 0o755);
+    // Before the program goes in: afterwards, this would break the file. Without these tools it stays larger.
+    ['llvm-strip', 'strip'].some((strip) => spawnSync(strip, ['--strip-all', out]).status === 0);
+    const inject = [join(root, 'node_modules/postject/dist/cli.js'), out, 'NODE_SEA_BLOB', join(work, 'blob')];
+    execFileSync(process.execPath, [...inject, '--sentinel-fuse', fuse], { stdio: 'pipe' });
+    return packages;
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+async function bundleInto(outdir: string): Promise<readonly BundledPackage[]> {
+  const common: BuildOptions = { absWorkingDir: root, outdir, bundle: true, platform: 'node', logLevel: 'warning' };
+  const define = { __dirname: JSON.stringify(`${executableRoot}dist/cli`) };
+  await build({ ...common, entryPoints: ['src/cli/launcher.cts'], define });
+  const { metafile } = await build({
+    ...common,
+    entryPoints: ['src/executable/level.ts', 'src/executable/packages.ts'],
+    plugins: [withoutFiles],
+    banner: { js: programFrame.begin },
+    footer: { js: programFrame.end },
+    minifyWhitespace: true,
+    lineLimit: 200,
+    metafile: true,
+  });
+  return packagesOf(root, Object.keys(metafile.inputs));
+}
+
+/** Their paths, by their names in the package. */
+function packageFiles(hasCaches: boolean): Record<string, string> {
+  const paths = ['dist/base', 'dist/cli', 'dist/server', 'dist/ui', 'proto']
+    .flatMap((folder) => readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile() && (hasCaches || !entry.name.endsWith('.cache')))
+    .map(({ name, parentPath }) => join(parentPath, name));
+  return Object.fromEntries([join(root, 'package.json'), ...paths].map((path) => [relative(root, path), path]));
+}
