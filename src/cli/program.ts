@@ -1,4 +1,4 @@
-import { Command, CommanderError } from 'commander';
+import { Command, CommanderError, Help } from 'commander';
 import { ClientError } from '../client/client-error.ts';
 import { checkArgumentText } from './argument-text.ts';
 import { addCommands } from './commands.ts';
@@ -113,10 +113,10 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
       getErrHelpWidth: () => helpColumns,
     })
     .configureHelp({
-      showGlobalOptions: true,
       sortOptions: false,
       minWidthToWrap: 20,
-      visibleGlobalOptions: (of) => (of === program ? [] : program.options.filter(({ long }) => long !== versionFlag)),
+      formatHelp: (of, helper) =>
+        Help.prototype.formatHelp.call(helper, of, helper) + (of === program ? '' : globalOptionNames(program, helper)),
     })
     .addHelpText('after', footer)
     .hook('preAction', (_, action) => {
@@ -131,6 +131,13 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
   askForRequiredLast(program);
   if (!isVersionOfCommand(program, args)) program.version(packageVersion(), versionFlag, 'print the version');
   return program;
+}
+
+/** The help of a command only names the global options: their descriptions would bury its own. */
+function globalOptionNames({ options }: Command, helper: Help): string {
+  const names = options.map(({ long }) => long).filter((name) => name !== versionFlag);
+  const lines = helper.boxWrap(names.join(', '), helpColumns - 2).replaceAll(/^/gm, '  ');
+  return `\nGlobal options (see \`rollcall --help\`):\n${lines}\n`;
 }
 
 /** Commander checks required options before unknown ones, and would report a misspelt option as missing. */

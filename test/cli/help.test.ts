@@ -3,6 +3,16 @@ import { readText } from '../kit/project/project.ts';
 import { commands, helpOf } from './reference-pages.ts';
 
 const all = commands();
+const globalOptions = [
+  '--server',
+  '--output',
+  '--timeout',
+  '--namespace',
+  '--ca',
+  '--certificate',
+  '--key',
+  '--token-file',
+];
 
 describe('--help', () => {
   it('is there for every command', () => {
@@ -104,17 +114,30 @@ describe('--help', () => {
       const described = [...help.matchAll(/^ {2}(\S.*?)(?: {2,}|\n {10,})\S/gm)].map(([, name = '']) => name);
       const names = described.flatMap((name) => name.match(/^[a-z]+|(?<!\S)--?[\w-]+/g) ?? []);
       expect(options.length).toBeGreaterThan(0);
-      expect(options.flatMap((option) => option.names).filter((name) => !names.includes(name))).toEqual([]);
+      const own = options.flatMap((option) => option.names).filter((name) => !globalOptions.includes(name));
+      expect(own.filter((name) => !names.includes(name))).toEqual([]);
       expect(below.filter((command) => !names.includes(command.path.split(' ').at(-1) ?? ''))).toEqual([]);
     },
   );
 
-  it.each(all)('of "$path" has 80 columns, names its environment, and ends with examples', async (command) => {
+  it('of the program describes each global option, with its environment variable', async () => {
+    const entries = (await helpOf({ path: '' })).split(/\n(?! {3})/).map((entry) => entry.replace(/\s+/g, ' '));
+    for (const name of globalOptions) {
+      const variable = `ROLLCALL_${name.slice(2).replace('-', '_').toUpperCase()}`;
+      expect(entries).toContainEqual(expect.stringMatching(`^ ${name} <\\w+> \\w.+env: ${variable}\\)$`));
+    }
+  });
+
+  it.each(all.slice(1))('of "$path" names the global options, and says where they are described', async (command) => {
+    const help = await helpOf(command);
+    const [, names = ''] = /\n\nGlobal options \(see `rollcall --help`\):\n((?: {2}.+\n)+)\n/.exec(help) ?? [];
+    expect(names.trim().split(/,\s+/)).toEqual(globalOptions);
+    expect(help).not.toContain('env: ROLLCALL_SERVER');
+  });
+
+  it.each(all)('of "$path" has 80 columns, and ends with examples', async (command) => {
     const help = await helpOf(command);
     expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
-    for (const name of ['SERVER', 'OUTPUT', 'TIMEOUT', 'NAMESPACE']) {
-      expect(help.replace(/\s+/g, ' ')).toContain(`env: ROLLCALL_${name})`);
-    }
     const [, examples = ''] = /\nExamples:\n((?: {2,}.+\n)+)$/.exec(help) ?? [];
     expect(examples).toContain(`rollcall ${command.path}`.trimEnd());
     const known = [...command.options, ...command.commands.flatMap(({ options }) => options)];
