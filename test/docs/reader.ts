@@ -122,7 +122,8 @@ export class Reader {
       .replace(/^rollcall (?!.*(?:[;|]|&&))/s, 'exec $&');
     const PATH = `${join(this.#directory, '.bin')}:${process.env['PATH']}`;
     const env = { ...process.env, PATH, ROLLCALL_SERVER: this.#real(this.#members), CURL_HOME: this.#directory };
-    const running = new TerminalCommand(this.#variables + command, this.#directory, env);
+    // Pages leave out what Python's server prints, which it holds back while its output is no terminal.
+    const running = new TerminalCommand(this.#variables + command, this.#directory, { ...env, PYTHONUNBUFFERED: '' });
     this.#commands.push(running);
     return running;
   }

@@ -6,18 +6,19 @@ import { expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { readText } from '../kit/project/project.ts';
 
-it('the `reload.sh` of the README lists what can be called, and keeps its list if there is nothing', () => {
+it('the `reload.sh` of the README lists what can be called, reloads nginx, and keeps its list if there is nothing', () => {
   const [, script = ''] = must(/^```\n(#!\/bin\/sh\n.*?)^```$/ms.exec(readText('README.md')), 'a script in README.md');
   const cwd = mkdtempSync(join(tmpdir(), 'rollcall-recipe-'));
   /** Runs it with a `rollcall` that answers like `rollcall resolve`. */
   const listed = (servers: string, exitCode: number): string => {
     writeFileSync(join(cwd, 'rollcall'), `#!/bin/sh\nprintf '${servers}'\nexit ${exitCode}\n`, { mode: 0o755 });
+    writeFileSync(join(cwd, 'nginx'), '#!/bin/sh\necho "nginx $*"\n', { mode: 0o755 });
     const run = spawnSync('sh', ['-c', script], {
       cwd,
       encoding: 'utf8',
       env: { PATH: `${cwd}:${process.env['PATH']}` },
     });
-    expect([run.stderr, run.status]).toEqual(['', exitCode]);
+    expect([run.stdout, run.stderr, run.status]).toEqual([exitCode === 0 ? 'nginx -s reload\n' : '', '', exitCode]);
     return readFileSync(join(cwd, 'upstream.conf'), 'utf8');
   };
   try {
