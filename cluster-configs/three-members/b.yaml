@@ -95,7 +95,7 @@ auth:
   # address, or a file); ca and tokenFile are for the request to that address. Default: []
   jwt: []
 
-# Health checks of instances: see docs/ARCHITECTURE.md.
+# Health checks of instances: see docs/health-checks.md.
 checks:
   # This member checks its share of the instances. true or false. Default: true
   enabled: true

@@ -107,7 +107,7 @@ export function addGlobalOptions(program: Command): void {
     .addOption(
       new Option('--namespace <name>', 'namespace of the services').env('ROLLCALL_NAMESPACE').default('default'),
     )
-    .addOption(new Option('--ca <file>', 'use TLS: the authority of the members, ca.crt').env('ROLLCALL_CA'))
+    .addOption(new Option('--ca <file>', 'use TLS: the CA of the members, ca.crt').env('ROLLCALL_CA'))
     .addOption(new Option('--certificate <file>', 'your certificate for TLS').env('ROLLCALL_CERTIFICATE'))
     .addOption(new Option('--key <file>', 'the key of your certificate').env('ROLLCALL_KEY'))
     .addOption(new Option('--token-file <file>', 'a file with your token').env('ROLLCALL_TOKEN_FILE'));
