@@ -1,4 +1,4 @@
-// What the pages for operators quote is what members and commands say.
+// What the pages quote is what members and commands say.
 import { describe, expect, it } from 'vitest';
 import { jsonDocuments } from '../../src/cli/output/json-documents.ts';
 import { supportedLevels } from '../../src/base/feature-levels.ts';
@@ -24,11 +24,13 @@ describe('messages', () => {
     return text.split('...').filter((part) => part.trim().length > 1 && !said.includes(part.trim()));
   }
 
-  it.each(['containers', 'membership', 'metrics', 'troubleshooting', 'upgrades'])('of %s.md are said', (name) => {
-    const page = readText(`docs/operating/${name}.md`).replaceAll(/^ *```.*?^ *```$/gms, '');
+  const operating = ['containers', 'membership', 'metrics', 'troubleshooting', 'upgrades'];
+
+  it.each([...operating.map((name) => `operating/${name}`), 'why-did-my-call-fail'])('of %s.md are said', (name) => {
+    const page = readText(`docs/${name}.md`).replaceAll(/^ *```.*?^ *```$/gms, '');
     const spans = [...page.matchAll(/`([^`\n]+)`/g)].map(([, span = '']) => span);
     const quoted = spans.filter(
-      (span) => span.split(' ').length > 3 && !/^(?:npx |docker |curl |rollcall )/.test(span),
+      (span) => span.split(' ').length > 3 && !/^(?:npx |docker |curl |(?:\S+\/)?rollcall )/.test(span),
     );
     expect(quoted.flatMap(unsaid)).toEqual([]);
   });

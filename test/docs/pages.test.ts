@@ -5,22 +5,41 @@ import { blocksOf } from './page-blocks.ts';
 import { Reader } from './reader.ts';
 import { followPages } from './follow-pages.ts';
 
+// The slowest come first. port-pages.test.ts has the pages that need other ports of a member.
 const pages = [
-  'docs/register.md',
   'docs/find-and-call.md',
-  'docs/grpc.md',
-  'docs/routes.md',
+  'docs/register.md',
   'docs/gateway.md',
   'docs/settings.md',
+  'docs/routes.md',
+  'docs/health-checks.md',
+  'docs/why-did-my-call-fail.md',
   'docs/locks.md',
   'docs/testing.md',
+  'docs/tracing.md',
+  'docs/xds.md',
+  'docs/spring-boot.md',
+  ...['mesh', 'go', 'java', 'javascript', 'python', 'typescript', 'tracing'].map(
+    (name) => `examples/${name}/README.md`,
+  ),
 ];
 
+const spring = 'needs Spring Cloud from Maven, port 8500 and more than half a minute; no test runs it';
+
 followPages(pages, {
-  'npm install "$(npm pack': 'test/scripts/package.test.ts does so',
-  'docker run --env-file': 'needs Docker; test/cli/config-files.test.ts has its client read such a file',
-  'node dist/cli/launcher.cjs': 'every command here runs in this form',
-  'cd examples/python': 'installs packages; test/examples/python.test.ts runs the example',
+  '<project ': spring,
+  'spring.application.name': spring,
+  'package demo;': spring,
+  'cd greeter': spring,
+  '$ curl http://127.0.0.1:8081/ask': spring,
+  'go generate': 'needs Go; test/examples/go.test.ts builds and runs the example',
+  'mvn -q package': 'needs Maven; test/examples/java.test.ts builds and runs the example',
+  'python3 -m venv': 'installs packages; test/examples/python.test.ts runs the example',
+  'npm ci': 'installs packages; test/examples/{javascript,typescript}.test.ts run the examples',
+  'otelcol ': 'needs a collector; test/examples/tracing.test.ts runs the example with its own',
+  'shop: GET': 'is shown by Zipkin; test/examples/tracing.test.ts expects these spans',
+  'npm install @grpc/grpc-js ': 'installs packages',
+  'node caller.js': 'needs those packages; test/examples/mesh.test.ts runs it',
 });
 
 it('the TypeScript of the pages compiles', async () => {
