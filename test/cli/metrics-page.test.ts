@@ -19,7 +19,9 @@ it('the manual names each metric of members, gateways and syncs; alerts and dash
   const { process: dev } = await startDev();
   try {
     const { http, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { http: string; web: string };
-    const pages = await Promise.all([fetch(`http://${http}/metrics`), fetch(`http://${web}/metrics/services`)]);
+    const pages = await Promise.all(
+      [`${http}/metrics`, `${web}/metrics/services`, `${web}/metrics/map`].map((at) => fetch(`http://${at}`)),
+    );
     const metrics = (await Promise.all(pages.map((page) => page.text()))).join('');
     const ofGateway = await new GatewayMetrics(new Map()).text();
     const served = servedIn(metrics + ofGateway);
