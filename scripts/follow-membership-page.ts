@@ -1,4 +1,4 @@
-// Types the commands of docs/operating/membership.md, from one member to three to five and back, while clients write.
+// Types the commands of docs/operating/membership.md, from one member to five and back to three, while clients write.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -27,7 +27,9 @@ const { values } = readOptions({
 });
 
 const root = join(import.meta.dirname, '..');
-const heading = '## From one member to three to five, and back';
+const heading = '## Change the members';
+/** The files that the page asks its reader to make, with their ports for clients. */
+const copies = { e: 7450, f: 7460, g: 7470, h: 7480 };
 /** The first three, each of which is gone at the end; those that are left. */
 const leaving = ['single', 'd', 'e'];
 const staying = 'f g h';
@@ -46,6 +48,7 @@ async function inOwnNetwork(): Promise<number> {
 
 /** Returns who belongs to the cluster at the end. */
 async function follow(operator: Operator, load: Load): Promise<string> {
+  for (const [id, clientPort] of Object.entries(copies)) operator.copyConfiguration(id, clientPort);
   let isWriting = false;
   for (const line of commandsOf(readFileSync(join(root, 'docs/operating/membership.md'), 'utf8'), heading)) {
     const startMs = performance.now();

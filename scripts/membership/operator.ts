@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { rollcall } from '../../src/gen/rollcall.js';
@@ -35,13 +35,15 @@ export class Operator {
     this.#directory = directory;
     symlinkSync(join(root, 'cluster-configs'), join(directory, 'cluster-configs'));
     mkdirSync(join(directory, 'bin'));
-    const npx = join(directory, 'bin/npx');
-    // The true one would look for the package again each time.
-    writeFileSync(
-      npx,
-      `#!/bin/sh\n[ "$1" = rollcall ] || exit 127\nshift\nexec ${process.execPath} ${launcher} "$@"\n`,
-    );
-    chmodSync(npx, 0o755);
+    symlinkSync(launcher, join(directory, 'bin/rollcall'));
+  }
+
+  /** Writes ID.yaml: a copy of the file of member d with its own id and directory, and ports from `clientPort` on. */
+  copyConfiguration(id: string, clientPort: number): void {
+    const copy = readFileSync(join(this.#directory, 'cluster-configs/joining/d.yaml'), 'utf8')
+      .replaceAll(/(: |\/)d$/gm, `$1${id}`)
+      .replaceAll(/:744(\d)/g, (_, offset: string) => `:${clientPort + Number(offset)}`);
+    writeFileSync(join(this.#directory, `${id}.yaml`), copy);
   }
 
   /** Where members that run serve clients. */
@@ -51,7 +53,7 @@ export class Operator {
 
   /** Carries out one line. Rejects where it fails, with what it said. */
   async type(line: string): Promise<string> {
-    if (line.startsWith('npx rollcall serve ')) {
+    if (line.startsWith('rollcall serve ')) {
       this.#serve(line);
       return '';
     }
@@ -59,7 +61,7 @@ export class Operator {
       this.#exports += `${line}\n`;
       return '';
     }
-    if (line.startsWith('npx rollcall ')) await this.settled();
+    if (line.startsWith('rollcall ')) await this.settled();
     const options = { ...this.#options(), timeout: commandMsMax };
     const child = spawn('bash', ['-c', this.#exports + line], { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
     const gone = once(child, 'exit') as Promise<[number | null]>;

@@ -195,9 +195,18 @@ function promtool(args: readonly string[], files: Readonly<Record<string, string
 }
 
 it('the manual says of each alert what it means and what to do, and of no other', () => {
-  const rows = [...readText('docs/operating/alerts.md').matchAll(/^\| `(Rollcall\w+)` \| .+ \| .+ \|$/gm)];
-  expect(new Set(rows.map(([, alert]) => alert))).toEqual(new Set(rules.map(({ alert }) => alert)));
-  expect(rows).toHaveLength(rules.length);
+  const sections = [...readText('docs/operating/alerts.md').matchAll(/^### (Rollcall\w+)\n\n[^#\n].+\n\n[^#\n].+$/gm)];
+  expect(new Set(sections.map(([, alert]) => alert))).toEqual(new Set(rules.map(({ alert }) => alert)));
+  expect(sections).toHaveLength(rules.length);
+});
+
+it('promtool accepts the configuration under "What to monitor", with the jobs that the rules expect', (context) => {
+  if (spawnSync('promtool', ['--version']).status !== 0) context.skip('needs promtool, of the package prometheus');
+  const [, config = ''] = /^```yaml\n(.*?)^```$/ms.exec(readText('docs/operating/metrics.md')) ?? [];
+  const run = promtool(['check', 'config', '--syntax-only', 'prometheus.yml'], { 'prometheus.yml': config });
+  expect(run).toEqual([expect.stringContaining('SUCCESS'), 0]);
+  const expected = [...readText('cluster-configs/alerts.yaml').matchAll(/\bjob="([\w-]+)"/g)].map(([, job]) => job);
+  expect(new Set([...config.matchAll(/job_name: (.+)/g)].map(([, job]) => job))).toEqual(new Set(expected));
 });
 
 interface Dashboard {

@@ -1,18 +1,86 @@
 // Does what the pages for operators say, and compares what the commands print. It runs what is in dist/.
+import { expect, it } from 'vitest';
+import { parse, stringify } from 'yaml';
+import { memberConfigOf } from '../../src/server/config.ts';
+import { readText, repositoryPaths } from '../kit/project/project.ts';
 import { followPages } from './follow-pages.ts';
+import { blocksOf, stepsOf } from './page-blocks.ts';
+import { Reader } from './reader.ts';
 
-const pages = [
-  'docs/operating/cluster.md',
-  'docs/operating/tls.md',
-  'docs/operating/access.md',
-  'docs/operating/draining.md',
-];
+const pathOf = (name: string): string => `docs/operating/${name}.md`;
+const allPages = repositoryPaths().filter((path) => /^docs\/operating\/.*\.md$/.test(path));
 
-followPages(pages, {
-  'npm ci': 'installs packages; test/scripts/show.test.ts runs `npm start`, and `npm test` runs this',
-  'npm start': 'test/scripts/show.test.ts runs it',
-  '  9.60 s  5/7': 'it is what `npm start` has printed',
-  'docker compose': 'needs Docker; CI runs such containers',
-  '[Service]': 'needs systemd as the first process',
-  'node dist/cli/launcher.cjs': 'every command here runs in this form',
+/** Pages that need nothing, or say what to start. */
+const standalone = [
+  'cluster',
+  'configuration',
+  'tls',
+  'access',
+  'draining',
+  'backup',
+  'disaster',
+  'containers',
+  'kubernetes',
+].map(pathOf);
+/** Pages for a reader who has a cluster with a service. */
+const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades'].map(pathOf);
+/** test/scripts/membership-page.test.ts follows it, under load. */
+const followedElsewhere = pathOf('membership');
+
+const installs = 'sudo apt install';
+
+followPages(standalone, {
+  [installs]: 'needs root and systemd; test/docs/service-unit.test.ts checks the unit',
+  'set -a; . rollcall-cluster/clients/operator/client.env; set +a\nrollcall status':
+    'needs three machines; tls.md runs the same commands on one',
+  'rollcall cluster recover': 'test/server/recover.test.ts reads this command from the page and runs it',
+  'rollcall snapshot restore backup.rollcall --config': 'test/server/recover.test.ts does the same with this one',
+  'docker load': 'needs Docker and the files of a release',
+  'docker compose': 'needs Docker; test/docs/compose-files.test.ts checks the file',
+  'sudo chown -R 1000:1000': 'needs Docker; test/docs/compose-files.test.ts checks the files',
+  'docker node update': 'needs a Docker swarm; test/docs/compose-files.test.ts checks the stack',
+  'for name in rollcall-a': 'needs Kubernetes',
+  'kubectl apply': 'needs Kubernetes; test/docs/kubernetes.test.ts checks the manifest',
+  '- targets:': 'is no command; test/docs/kubernetes.test.ts compares the names',
+});
+
+it.concurrent('the pages that expect a cluster work with one', async () => {
+  const texts = withCluster.map(readText);
+  const before = [
+    'rollcall dev',
+    'rollcall register web --id web-1 --endpoint main=http://127.0.0.1:1 --persistent',
+    'rollcall init --members a=eu-a',
+    'cp rollcall-cluster/a/members-ca.crt eu-ca.crt && cp eu-ca.crt us-ca.crt',
+  ];
+  const steps = texts
+    .flatMap(blocksOf)
+    .filter(({ language, text }) => language === '' && !text.startsWith(installs))
+    .flatMap(({ text }) => stepsOf(text));
+  expect(steps.length).toBeGreaterThan(10);
+  const reader = await Reader.of(texts.join('\n'));
+  try {
+    for (const command of before) await reader.type({ command, output: undefined });
+    for (const step of steps) await reader.type(step);
+  } finally {
+    await reader.leave();
+  }
+});
+
+it('every page with a block is followed, and no block is hidden by indentation', () => {
+  const withBlocks = allPages.filter((path) => readText(path).includes('```'));
+  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, followedElsewhere]));
+  expect(allPages.filter((path) => /^ +```/m.test(readText(path)))).toEqual([]);
+});
+
+it('a member accepts each part of a configuration that the pages show', () => {
+  const whole = parse(readText('cluster-configs/single.yaml')) as object;
+  const parts = allPages
+    .flatMap((path) => blocksOf(readText(path)))
+    .filter(({ language }) => language === 'yaml')
+    .map(({ text }) => parse(text) as object)
+    .filter((part) => Object.keys(part).some((key) => key in whole));
+  expect(parts.flatMap((part) => Object.keys(part)).toSorted()).toEqual(['audit', 'auth', 'backup', 'storage']);
+  for (const part of parts) {
+    expect(() => memberConfigOf(stringify({ ...whole, ...part }), '/etc/rollcall/member.yaml', '/', {})).not.toThrow();
+  }
 });
