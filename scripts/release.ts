@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { readOptions, refuse } from './command-line.ts';
 import { type BundledPackage, noticeOf, packageAt } from './licences.ts';
 import { libraryFolderOf, makeArchive, makeDebianPackage, makeImage, sha256Of } from './release/archives.ts';
-import { type Architecture, makeExecutable } from './release/executable.ts';
+import { type Architecture, makeExecutable, v8Flag } from './release/executable.ts';
 import { nodeVersion, unpackNode } from './release/node-binary.ts';
 import { notesOf, webAddress, withAbsoluteLinks } from './release/texts.ts';
 
@@ -110,7 +110,8 @@ process.once('exit', () => rmSync(work, { recursive: true, force: true }));
 /** Builds dist/ with the Node.js of the executables, and returns its folder. */
 function buildWithNode(architecture: Architecture): string {
   const folder = unpackNode(architecture, work, values.node);
-  run(join(folder, 'bin/node'), ['--import', 'tsx', 'scripts/build.ts']);
+  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  run('env', [`NODE_OPTIONS=${v8Flag}`, join(folder, 'bin/node'), '--import', 'tsx', 'scripts/build.ts']);
   mkdirSync(out, { recursive: true });
   return folder;
 }
@@ -157,6 +158,7 @@ if (values['only-executable']) {
   const node = join(buildWithNode(own), 'bin/node');
   await makeExecutable({ out: join(out, 'rollcall'), architecture: own, node, maker: node });
 } else await release(own);
-// The cached code is that of another Node.js now.
+// The cached code is that of the executable now.
+rmSync(join(root, 'dist'), { recursive: true });
 run('npm', ['run', 'build']);
 for (const name of readdirSync(out)) process.stdout.write(`${join(values.out, name)}\n`);

@@ -21,6 +21,12 @@ export interface ExecutableOptions {
   readonly maker: string;
 }
 
+/**
+ * Node.js 24 lets young objects take four times as much memory as 20 does. V8 accepts cached code only if it was made
+ * with the same flags.
+ */
+export const v8Flag = '--max-semi-space-size=16';
+
 const root = join(import.meta.dirname, '../..');
 const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 const addonLoader = 'src/executable/level-addon.ts';
@@ -65,7 +71,11 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
     };
     writeFileSync(join(work, assetList), Object.keys(assets).join('\n'));
     // NODE_OPTIONS is meant for the programs that `rollcall run` starts.
-    const flags = { execArgv: ['--disable-sigusr1'], execArgvExtension: 'none', disableExperimentalSEAWarning: true };
+    const flags = {
+      execArgv: ['--disable-sigusr1', v8Flag],
+      execArgvExtension: 'none',
+      disableExperimentalSEAWarning: true,
+    };
     writeFileSync(join(work, 'sea.json'), JSON.stringify({ main: 'launcher.js', output: 'blob', assets, ...flags }));
     execFileSync(maker, ['--experimental-sea-config', 'sea.json'], { cwd: work, stdio: 'pipe' });
     copyFileSync(node, out);

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { GatewayMetrics } from '../../src/gateway/gateway-metrics.ts';
 import { SyncMetrics } from '../../src/sync/sync-metrics.ts';
@@ -19,6 +19,8 @@ it('the manual names each metric of members, gateways and syncs; alerts and dash
   const { process: dev } = await startDev();
   try {
     const { http, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { http: string; web: string };
+    // The feature level rises a moment after the start.
+    await vi.waitUntil(async () => (await fetch(`http://${web}/metrics/map`)).ok, 20_000);
     const pages = await Promise.all(
       [`${http}/metrics`, `${web}/metrics/services`, `${web}/metrics/map`].map((at) => fetch(`http://${at}`)),
     );

@@ -4,13 +4,13 @@ import { expect, it } from 'vitest';
 import { commandsOf } from '../../scripts/membership/operating-page.ts';
 import { root } from '../kit/project/project.ts';
 
-it('takes the commands of one section, and what makes files before it', () => {
+it('takes the commands of one section', () => {
   const block = (...lines: readonly string[]): string => ['```', ...lines, '```'].join('\n');
-  const page = ['# Page', block('sed a', 'sed b'), block('sed c', 'other'), '## One', block('1', '', '2'), 'text'];
-  const others = ['### Below', block('3'), '## Two', block('4'), block('sed d')];
+  const page = ['# Page', block('0'), '## One', block('1', '', '2'), 'text'];
+  const others = ['### Below', block('3'), '## Two', block('4'), block('5')];
   const text = [...page, ...others].join('\n');
-  expect(commandsOf(text, '## One')).toEqual(['sed a', 'sed b', '1', '2', '3']);
-  expect(commandsOf(text, '## Two')).toEqual(['sed a', 'sed b', '4', 'sed d']);
+  expect(commandsOf(text, '## One')).toEqual(['1', '2', '3']);
+  expect(commandsOf(text, '## Two')).toEqual(['4', '5']);
   expect(() => commandsOf(text, '## Three')).toThrow('the page has no section "## Three"');
 });
 

@@ -120,7 +120,7 @@ it('the authorities are replaced under load: no call fails, nothing is lost, the
   expect(steps.length).toBe(3);
   for (const { command, files } of steps) {
     await late.discover({ service: 'held' });
-    await runCommand([...command.split(' ').slice(2), '--directory', folder], 60_000);
+    await runCommand([...command.split(' ').slice(1), '--directory', folder], 60_000);
     const before = renewals();
     copyToMachines(files);
     await waitFor('all members to use the new files', 60_000, async () =>

@@ -109,7 +109,7 @@ function differentVersions({ reports }: FoundCluster): Problem[] {
 /** For a member that the cluster is to take in. */
 const nextOfJoining =
   'wait; if there is no leader, start the silent members; if more than half of the voters have lost their disks, ' +
-  'start again with an empty cluster: see docs/operating/membership.md';
+  'recover the cluster: see docs/operating/disaster.md';
 
 function problemsOf(asked: Asked, nowMs: number): Problem[] {
   const { report, memberId = null, cluster } = asked;
