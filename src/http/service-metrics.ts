@@ -79,7 +79,6 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
   const map: Route = {
     path: '/metrics/map',
     text: 'who calls whom, for Prometheus',
-    byAnyName: 'programs',
     answer: async (request) => {
       const { arrows } = await traffic.getMap({ namespace: '', service: '' }, await callerOf(request, credentials));
       return { status: 200, contentType, body: textOf(arrowMetrics, arrows, arrowLabels, clock) };
