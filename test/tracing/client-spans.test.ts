@@ -106,7 +106,7 @@ describe('client.fetch', () => {
     await Promise.all([put('cart', 'good', port), put('cart', 'dead', closed), put('cart', 'drained', 1)]);
     await put('cart', 'new', 2, { status: 'starting' });
     await client.drain('cart', { selector: { id: 'drained' }, reason: 'a secret' });
-    while (spanOf('failed attempt') === undefined) await client.fetch('cart', '/');
+    for (let i = 0; i < 20 && spanOf('failed attempt') === undefined; i++) await client.fetch('cart', '/');
     const failure = { 'rollcall.instance.id': 'dead', 'error.type': 'ECONNREFUSED' };
     expect(spanOf('failed attempt')?.attributes).toEqual(failure);
     expect(spanOf('GET cart')?.attributes).toMatchObject({
