@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Architecture, canHoldProgram, makeExecutable } from '../../scripts/release/executable.ts';
 import { freePorts } from '../kit/processes/free-ports.ts';
 import { endsWithUs, planMembers, ProcessCluster } from '../kit/processes/process-cluster.ts';
@@ -34,8 +34,13 @@ function start(args: readonly string[], more: NodeJS.ProcessEnv = {}) {
   return running;
 }
 
-describe.skipIf(!canHoldProgram(process.execPath))('the executable', () => {
+describe('the executable', () => {
+  const canBeMade = canHoldProgram(process.execPath);
+  beforeEach((context) => {
+    if (!canBeMade) context.skip('needs Linux, and a Node.js without a shared library, such as that of nodejs.org');
+  });
   beforeAll(async () => {
+    if (!canBeMade) return;
     directory = mkdtempSync(join(tmpdir(), 'rollcall-file-'));
     file = join(directory, 'rollcall');
     const node = process.execPath;
@@ -51,7 +56,7 @@ describe.skipIf(!canHoldProgram(process.execPath))('the executable', () => {
   }, 240_000);
   afterAll(async () => {
     await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
+    if (canBeMade) rmSync(directory, { recursive: true, force: true });
   });
 
   it('says its version, and makes certificates', async () => {
