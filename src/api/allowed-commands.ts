@@ -90,7 +90,7 @@ export function executeFor(
   return executed;
 }
 
-/** As `executeAllowed`, again if rights have changed meanwhile. Rejects with the error of what apply refuses. */
+/** As `executeAllowed`, but tries again if rights have changed meanwhile. Rejects if apply refuses the command. */
 export async function writeAllowed(
   access: Access | undefined,
   replica: Replica,

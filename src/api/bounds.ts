@@ -110,7 +110,7 @@ export const apiBounds = {
   /** Digests of calls: of one report, and of all that a member keeps. */
   mapDigestsPerReportMax: 1_000,
   mapDigestsMax: 100_000,
-  /** Programs report so often, or so much less often that a member gets no more reports a second. */
+  /** The shortest time between two reports. A member lengthens it to stay within `mapReportsPerSecond`. */
   mapReportMsMin: 5_000,
   mapReportsPerSecond: 200,
   /** Connections whose last renewal a member remembers, to name them on the map. */

@@ -77,7 +77,7 @@ export class CallSpan {
     return this.#span.spanContext().traceId;
   }
 
-  /** For `child`. */
+  /** The time by which `child` can begin a span in the past. */
   nowMs(): number {
     return this.#tools.clock.wallMs();
   }

@@ -19,7 +19,7 @@ export interface TracingSettings {
 
 export interface SpanExportOptions {
   readonly settings: TracingSettings;
-  /** Says who has made the spans: `service.name` and the like. */
+  /** Attributes of the process, such as `service.name`. */
   readonly resource: Readonly<Record<string, string>>;
   readonly clock: Clock;
   readonly random: Random;

@@ -22,7 +22,7 @@ const standalone = [
   'containers',
   'kubernetes',
 ].map(pathOf);
-/** Pages for a reader who has a cluster with a service. */
+/** These pages assume a running cluster with one service. */
 const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades'].map(pathOf);
 /** test/scripts/membership-page.test.ts follows it, under load. */
 const followedElsewhere = pathOf('membership');

@@ -62,7 +62,7 @@ export async function tellCallers(client: RollcallClient, context: CliContext, s
     const more = callers.length > namedMax ? ` and ${callers.length - namedMax} more` : '';
     if (callers.length > 0) output.message(`${service} is called by ${callers.slice(0, namedMax).join(', ')}${more}`);
   } catch (error) {
-    // Whoever may drain need not be allowed to read, and older members have no map.
+    // The operator may lack the right to read, or the member may be too old for the map.
     if (!(error instanceof ClientError)) throw error;
   }
 }

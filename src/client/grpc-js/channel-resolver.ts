@@ -83,7 +83,7 @@ export class ChannelResolver implements experimental.Resolver {
       if (typeof listener === 'function') listener({ ok: true, value: list }, {}, { ok: true, value: config }, '');
       else listener.onSuccessfulResolution(list, config, null, null, {});
     };
-    // The calls that have waited for this go on from here, and must not join the trace of another one.
+    // grpc-js starts the waiting calls from here. They must not inherit the trace of the first one.
     const spans = chooser?.resolver.spans;
     if (spans === undefined) tell();
     else spans.outside(tell);

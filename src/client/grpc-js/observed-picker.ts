@@ -16,7 +16,7 @@ export interface ObservedService {
 /** UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, INTERNAL, UNAVAILABLE and DATA_LOSS speak against an instance. */
 export const faultCodes: ReadonlySet<number> = new Set([2, 4, 8, 13, 14, 15]);
 
-/** By what grpc-js keeps for each call. A call that has waited, or is repeated, is picked outside its trace. */
+/** The trace of each call. grpc-js picks again after a wait or a failure, and by then the context is lost. */
 const traces = new WeakMap<object, { readonly parent: TraceContext; attempts: number }>();
 
 /** Counts each attempt for the map, and gives it a span. */

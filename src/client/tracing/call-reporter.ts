@@ -55,7 +55,7 @@ export class CallReporter {
   #name: Name | undefined;
   #sinceMs = 0;
   #timer: Timer | undefined;
-  /** The timer runs for the report of something new, or for a pause that nothing shortens. */
+  /** A new service must not move the timer: the report is due soon, or the last one has failed. */
   #isFixed = false;
   #isClosed = false;
 

@@ -81,7 +81,7 @@ export class ClientSpans {
     return context.with(context.active().setValue(suppressed, true), work);
   }
 
-  /** For work that lets the calls of other traces go on. */
+  /** Runs work outside any trace. */
   outside(work: () => void): void {
     this.#api.context.with(this.#api.ROOT_CONTEXT, work);
   }
