@@ -31,9 +31,10 @@ x-member: &member
   # Docker without root cannot raise the limit: leave it out there.
   ulimits:
     nice: 30
-  # The image of a release has no Node.js: leave this out there.
+  # The image of a release has no program but `rollcall`. `whoami` needs no right, and succeeds only if this member
+  # reaches a leader with a majority. `status` would fail in all containers when one member is down.
   healthcheck:
-    test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:7402/healthz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+    test: ["CMD", "rollcall", "whoami", "--server", "127.0.0.1:7400", "--timeout", "3s"]
     interval: 10s
     timeout: 5s
     start_period: 10s

@@ -1,9 +1,11 @@
 // The files for Docker say to Docker what they say to a reader.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { memberConfigOf } from '../../src/server/config.ts';
+import { Scratch } from '../cli/rollcall-process.ts';
 import { readText, root } from '../kit/project/project.ts';
+import { blockStarting } from './page-blocks.ts';
 
 interface Project {
   readonly services: Readonly<
@@ -11,6 +13,7 @@ interface Project {
       string,
       {
         readonly hostname?: string;
+        readonly healthcheck: { readonly test: readonly string[] };
         readonly environment?: readonly string[];
         readonly volumes: readonly { readonly type: string; readonly source?: string; readonly target: string }[];
       }
@@ -42,6 +45,14 @@ it('Docker Compose gives each member its volume and its configuration', (context
       ['bind', `./containers/${id}.yaml`, '/etc/rollcall/member.yaml'],
     ]);
   }
+});
+
+// release-pages.test.ts runs the check in the image of a release.
+it('the health check needs no shell, and no program but the one that the image of the Dockerfile starts', (context) => {
+  if (!hasComposeSpec) context.skip(needsComposeSpec);
+  const [, program] = /^ENTRYPOINT \["(\w+)"\]$/m.exec(readText('Dockerfile')) ?? [];
+  const checks = Object.values(composeOf('compose.yaml').services).map(({ healthcheck }) => healthcheck.test);
+  expect(checks.map((check) => check.slice(0, 2))).toEqual(members.map(() => ['CMD', program]));
 });
 
 describe('compose-tls.yaml', () => {
@@ -84,4 +95,29 @@ it('a Docker swarm takes swarm.yaml, with the files of one member alone', (conte
   const files = [...stdout.matchAll(/file: (\S+)/g)].map(([, file]) => file);
   const names = ['member.crt', 'clients-ca.crt', 'member.key', 'members-ca.crt', 'member.yaml'];
   expect(new Set(files)).toEqual(new Set(names.map((name) => `/cluster/b/${name}`)));
+});
+
+it('Docker knows the options of containers.md, and each stack asks for a label that the page gives', (context) => {
+  if (spawnSync('docker', ['stack', 'config', '--help']).status !== 0)
+    context.skip('needs the command docker, 25 or newer');
+  const scratch = new Scratch();
+  onTestFinished(() => scratch.remove());
+  // No engine listens there, so nothing can reach one of this machine.
+  const env = { ...process.env, DOCKER_HOST: `unix://${scratch.file('none')}` };
+  const outputOf = (script: string): string => {
+    const { stdout, stderr, status } = spawnSync('sh', ['-ec', script], { cwd: root, encoding: 'utf8', env });
+    expect([status, stderr]).toEqual([0, '']);
+    return stdout;
+  };
+  const [load = '', swarm = ''] = ['docker load', 'docker node update'].map((start) =>
+    blockStarting('docs/operating/containers.md', start),
+  );
+  // The client refuses an unknown option before it prints its help.
+  const help = outputOf(`${load}${swarm}`.replace(/\bdocker .*/g, '$& --help'));
+  expect(help.match(/^Usage:/gm)).toHaveLength(1 + 2 * members.length);
+
+  const loop = swarm.slice(swarm.indexOf('for '));
+  const stacks = outputOf(loop.replace(/stack deploy .*(-c \S+).*/, 'stack config $1'));
+  const wanted = [...stacks.matchAll(/node\.labels\.(\w+) == (\w+)/g)].map(([, key, value]) => `${key}=${value}`);
+  expect(wanted).toEqual(swarm.match(/(?<=--label-add )\S+/g));
 });

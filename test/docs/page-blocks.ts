@@ -1,3 +1,6 @@
+import { must } from '../../src/base/assert.ts';
+import { readText } from '../kit/project/project.ts';
+
 /** One code block of a page. */
 export interface Block {
   /** As the fence names it; '' for commands. */
@@ -19,6 +22,17 @@ export function blocksOf(page: string): Block[] {
     const [, file] = /`([\w-]+\.\w+)`[^`\n]*:\n\n$/.exec(page.slice(0, index)) ?? [];
     return { language, text, file };
   });
+}
+
+/** The first block of a page that begins so. */
+export function blockStarting(path: string, start: string): string {
+  const found = blocksOf(readText(path)).find(({ text }) => text.startsWith(start));
+  return must(found, `a block \`${start}\` in ${path}`).text;
+}
+
+/** The lines of a block without output, such as one that `blockStarting` finds. */
+export function commandsOf(text: string): string[] {
+  return stepsOf(text).map(({ command }) => command);
 }
 
 /** Commands that stand in a sentence or a table. */
