@@ -28,19 +28,20 @@ const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades
 const followedElsewhere = pathOf('membership');
 
 const installs = 'sudo apt install';
+const release = 'release-pages.test.ts follows it with the files of a release';
+const kubernetes = 'kubernetes-pages.test.ts follows it with an API server';
 
 followPages(standalone, {
-  [installs]: 'needs root and systemd; test/docs/service-unit.test.ts checks the unit',
-  'set -a; . rollcall-cluster/clients/operator/client.env; set +a\nrollcall status':
-    'needs three machines; tls.md runs the same commands on one',
+  [installs]: release,
+  'set -a; . rollcall-cluster/clients/operator/client.env; set +a\nrollcall status': release,
   'rollcall cluster recover': 'test/server/recover.test.ts reads this command from the page and runs it',
   'rollcall snapshot restore backup.rollcall --config': 'test/server/recover.test.ts does the same with this one',
-  'docker load': 'needs Docker and the files of a release',
-  'docker compose': 'needs Docker; test/docs/compose-files.test.ts checks the file',
-  'sudo chown -R 1000:1000': 'needs Docker; test/docs/compose-files.test.ts checks the files',
-  'docker node update': 'needs a Docker swarm; test/docs/compose-files.test.ts checks the stack',
-  'for name in rollcall-a': 'needs Kubernetes',
-  'kubectl apply': 'needs Kubernetes; test/docs/kubernetes.test.ts checks the manifest',
+  'docker load': release,
+  'docker compose': release,
+  'sudo chown -R 1000:1000': release,
+  'docker node update': 'compose-files.test.ts takes it as far as it goes without a swarm',
+  'for name in rollcall-a': kubernetes,
+  'kubectl apply': kubernetes,
   '- targets:': 'is no command; test/docs/kubernetes.test.ts compares the names',
 });
 

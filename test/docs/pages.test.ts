@@ -1,11 +1,12 @@
 // Does what the pages for developers say, and compares what the commands print. It runs what is in dist/.
 import { expect, it } from 'vitest';
 import { readText } from '../kit/project/project.ts';
-import { blocksOf } from './page-blocks.ts';
+import { blocksOf, blockStarting, commandsOf } from './page-blocks.ts';
 import { Reader } from './reader.ts';
 import { followPages } from './follow-pages.ts';
+import { isInstalled } from './terminal.ts';
 
-// The slowest come first. port-pages.test.ts has the pages that need other ports of a member.
+// The slowest come first. port-pages.test.ts and spring-pages.test.ts have those that need other ports of a member.
 const pages = [
   'docs/find-and-call.md',
   'docs/register.md',
@@ -18,20 +19,12 @@ const pages = [
   'docs/testing.md',
   'docs/tracing.md',
   'docs/xds.md',
-  'docs/spring-boot.md',
   ...['mesh', 'go', 'java', 'javascript', 'python', 'typescript', 'tracing'].map(
     (name) => `examples/${name}/README.md`,
   ),
 ];
 
-const spring = 'needs Spring Cloud from Maven, port 8500 and more than half a minute; no test runs it';
-
 followPages(pages, {
-  '<project ': spring,
-  'spring.application.name': spring,
-  'package demo;': spring,
-  'cd greeter': spring,
-  '$ curl http://127.0.0.1:8081/ask': spring,
   'go generate': 'needs Go; test/examples/go.test.ts builds and runs the example',
   'mvn -q package': 'needs Maven; test/examples/java.test.ts builds and runs the example',
   'python3 -m venv': 'installs packages; test/examples/python.test.ts runs the example',
@@ -40,6 +33,24 @@ followPages(pages, {
   'shop: GET': 'is shown by Zipkin; test/examples/tracing.test.ts expects these spans',
   'npm install @grpc/grpc-js ': 'installs packages',
   'node caller.js': 'needs those packages; test/examples/mesh.test.ts runs it',
+});
+
+it.concurrent('jq finds in the JSON what the reference asks for', async (context) => {
+  if (!isInstalled('jq')) context.skip('needs jq');
+  const [discover = '', watch = '', ...further] = commandsOf(
+    blockStarting('docs/reference/json.md', 'rollcall discover'),
+  );
+  expect(further).toEqual([]);
+  const reader = await Reader.of('');
+  context.onTestFinished(() => reader.leave());
+  for (const command of [
+    'rollcall dev',
+    'rollcall register web --id one --persistent --endpoint main=http://127.0.0.1:1',
+  ])
+    await reader.type({ command, output: undefined });
+  await reader.type({ command: discover, output: ['127.0.0.1:1'] });
+  // As on a terminal, where jq holds nothing back.
+  await reader.type({ command: `${watch} --unbuffered`, output: ['{..."id":"one"...}', '^C'] });
 });
 
 it('the TypeScript of the pages compiles', async () => {

@@ -1,10 +1,12 @@
 // Follows the pages that use `listen.web` or DNS of `rollcall dev`, or a Consul. A second member stands in for Consul.
 import { spawnSync } from 'node:child_process';
-import { expect, it, type TestContext } from 'vitest';
+import { expect, it, type TestContext, vi } from 'vitest';
 import { devDocument, startDev } from '../cli/rollcall-process.ts';
-import { readText } from '../kit/project/project.ts';
-import { blocksOf, type Step, stepsOf } from './page-blocks.ts';
+import { freePorts } from '../kit/processes/free-ports.ts';
+import { readText, root } from '../kit/project/project.ts';
+import { blocksOf, blockStarting, type Step, stepsOf } from './page-blocks.ts';
 import { Reader } from './reader.ts';
+import { isInstalled, TerminalCommand } from './terminal.ts';
 
 interface Addresses {
   readonly server: string;
@@ -12,8 +14,8 @@ interface Addresses {
   readonly dns: string;
 }
 
-/** Needs Consul's program; test/cli/key-file.test.ts reads what it prints. */
-const notRun = 'consul kv export ';
+/** Needs Consul's program, so it has a test of its own. */
+const exportsKeys = 'consul kv export ';
 
 async function startMember({ onTestFinished }: TestContext): Promise<Addresses> {
   const { process: dev } = await startDev();
@@ -37,7 +39,7 @@ async function expectPageWorks(path: string, { dns, server, web }: Addresses, co
     await reader.type({ command: `set -a; ROLLCALL_SERVER=${server}`, output: undefined });
     for (const { file, text } of blocksOf(page)) {
       if (file !== undefined) reader.write(file, text);
-      else if (!text.startsWith(notRun)) for (const step of stepsOf(text)) await reader.type(stopped(step));
+      else if (!text.startsWith(exportsKeys)) for (const step of stepsOf(text)) await reader.type(stopped(step));
     }
   } finally {
     await reader.leave();
@@ -72,4 +74,26 @@ it.concurrent('docs/move.md leaves no copy behind, and docs/sync.md copies both 
 
   await expectPageWorks('docs/sync.md', rollcall, consul.web);
   for (const side of [rollcall, consul]) expect(await servicesOf(side)).toEqual(['cart', 'web']);
+});
+
+it.concurrent('docs/move.md copies the keys of a real Consul', async (context) => {
+  if (!isInstalled('consul')) context.skip('needs consul');
+  const [{ server }, [http, lan, raft]] = await Promise.all([startMember(context), freePorts(3)]);
+  const used = `-http-port ${http} -serf-lan-port ${lan} -server-port ${raft}`;
+  const unused = '-dns-port -1 -grpc-port -1 -serf-wan-port -1 -hcl disable_update_check=true';
+  const agent = new TerminalCommand(`exec consul agent -dev -bind 127.0.0.1 ${used} ${unused}`, root, process.env);
+  const reader = await Reader.of('');
+  context.onTestFinished(async () => void (await Promise.all([reader.leave(), agent.end()])));
+  const put = async () =>
+    (await fetch(`http://127.0.0.1:${http}/v1/kv/web/colour`, { method: 'PUT', body: 'green' })).ok;
+  await vi.waitFor(async () => expect({ isPut: await put(), log: agent.output }).toMatchObject({ isPut: true }), {
+    timeout: 40_000,
+  });
+
+  await reader.type({
+    command: `set -a; ROLLCALL_SERVER=${server} CONSUL_HTTP_ADDR=127.0.0.1:${http}`,
+    output: undefined,
+  });
+  for (const step of stepsOf(blockStarting('docs/move.md', exportsKeys))) await reader.type(step);
+  await reader.type({ command: 'rollcall config get web/colour', output: ['green'] });
 });

@@ -4,8 +4,8 @@ import { followPages } from './follow-pages.ts';
 const pages = ['README.md'];
 
 followPages(pages, {
-  '#!/bin/sh': 'recipes.test.ts runs it',
-  'tar -xzf': 'needs a release; test/cli/executable.test.ts makes the file and runs it',
+  '#!/bin/sh': 'release-pages.test.ts runs it with nginx',
+  'tar -xzf': 'release-pages.test.ts runs it',
   'npm install': 'needs a release; test/scripts/package.test.ts packs the package and installs it',
   'npm ci': 'installs packages; test/scripts/show.test.ts runs `npm start`, and `npm test` runs this',
   'npm run chaos': 'takes ten minutes; CI runs it',

@@ -1,10 +1,14 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { endsWithUs, waitFor } from '../kit/processes/process-cluster.ts';
 
 /** For one step on a machine that runs other tests as well; each takes less than a second on a quiet one. */
 const stepMs = 40_000;
 const graceMs = 15_000;
+
+export function isInstalled(program: string): boolean {
+  return spawnSync('sh', ['-c', `command -v ${program}`]).status === 0;
+}
 
 /** Runs a command as a terminal would: both outputs go to one place, and Ctrl-C also reaches its child processes. */
 export class TerminalCommand {
@@ -44,6 +48,13 @@ export class TerminalCommand {
   async exitCode(): Promise<number | null> {
     await this.until('its end', () => false);
     return this.#ended;
+  }
+
+  /** Resolves with what it has printed, and rejects if it ends with another exit code. */
+  async outputAtEnd(expected = 0): Promise<string> {
+    const exitCode = await this.exitCode();
+    if (exitCode !== expected) throw new Error(`\`${this.line}\` ended with ${exitCode}:\n${this.output}`);
+    return this.output;
   }
 
   /** Ctrl-C, or another signal. Resolves with its exit code. */

@@ -1,0 +1,54 @@
+// The one list of commands in the README and docs/ that no test runs to their end.
+import { expect, it } from 'vitest';
+import { readText, repositoryPaths } from '../kit/project/project.ts';
+import { blocksOf } from './page-blocks.ts';
+
+const engine = 'needs a Docker engine; release-pages.test.ts runs the members in the files of the image';
+const swarm = 'needs a swarm; compose-files.test.ts lets the client read the options and the stacks';
+const node = 'needs a node that runs pods; kubernetes-pages.test.ts runs it against pods that never start';
+const release = 'fetches Node.js and replaces dist/; release-pages.test.ts makes the files with the same functions';
+const minutes = 'takes minutes; .ci/run runs it with other options';
+const global = 'fetches packages; test/scripts/package.test.ts installs the package into a project';
+
+/** By page: how a command begins, and why it is left out. */
+const commands: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'README.md': { 'npm install --global': global, 'npm run chaos': minutes },
+  'docs/install.md': { 'docker load': engine, 'npm install --global': global, 'npm run release': release },
+  'docs/releases.md': { 'npm version': 'changes the repository', 'npm run release': release },
+  'docs/CHAOS.md': { 'npm run chaos': minutes },
+  'docs/SIMULATION.md': { 'npm run simulate': minutes },
+  'docs/operating/cluster.md': {
+    'systemctl enable --now': 'needs a running systemd; release-pages.test.ts enables the unit and runs its command',
+  },
+  'docs/operating/containers.md': {
+    'docker load': engine,
+    'docker compose': engine,
+    'docker node update': swarm,
+    'docker stack deploy': swarm,
+  },
+  'docs/operating/kubernetes.md': { 'kubectl exec': node, 'kubectl wait --for=condition=Ready': node },
+};
+
+/** Pages for contributors, whose commands take minutes. */
+const pages: Readonly<Record<string, string>> = {
+  'docs/FUZZING.md': 'test/fuzz sends fewer requests of the same kinds',
+  'docs/PERFORMANCE.md': 'benchmarks need a quiet machine',
+};
+
+it('each command that is left out is still on its page', () => {
+  const gone = Object.entries(commands).flatMap(([page, reasons]) =>
+    Object.keys(reasons).filter((command) => !readText(page).includes(command)),
+  );
+  expect(gone).toEqual([]);
+});
+
+it('a test of pages names each other page that has commands', () => {
+  const paths = repositoryPaths();
+  const tests = paths.filter((path) => /^test\/docs\/.*pages\.test\.ts$/.test(path)).map(readText);
+  const unnamed = paths
+    // operating-pages.test.ts checks the same for its folder.
+    .filter((path) => /^(?:README|docs\/(?!operating\/).+)\.md$/.test(path))
+    .filter((path) => blocksOf(readText(path)).some(({ language }) => ['', 'sh'].includes(language)))
+    .filter((path) => !tests.some((test) => test.includes(`'${path}'`)));
+  expect(new Set(unnamed)).toEqual(new Set(Object.keys(pages)));
+});
