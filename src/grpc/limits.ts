@@ -33,6 +33,9 @@ export interface GrpcLimits {
   /** Time between two pings, and the time limit for its answer. Defaults 20 s, 10 s. */
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
+  /** A ping that measures bandwidth waits so long, or until so much data was sent. Defaults 250 ms, 32 KiB. */
+  readonly pingHoldMs: number;
+  readonly pingHoldBytesMax: number;
   /** A connection without any call is closed after this. Default 15 min. */
   readonly connectionIdleMs: number;
   /** From accept to the client's first HTTP/2 frame. Default 5 s. */
@@ -81,6 +84,8 @@ export const grpcLimits: GrpcLimits = {
   closeMsMax: 5_000,
   keepaliveTimeMs: 20_000,
   keepaliveTimeoutMs: 10_000,
+  pingHoldMs: 250,
+  pingHoldBytesMax: 32 * kib,
   connectionIdleMs: 900_000,
   firstFrameTimeoutMs: 5_000,
   connectionsMax: 5_000,

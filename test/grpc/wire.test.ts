@@ -247,6 +247,51 @@ describe('floods', () => {
   });
 });
 
+describe('pings', () => {
+  const { pingHoldBytesMax, pingHoldMs } = grpcLimits;
+  const pingOf = (number: number): Buffer => frameOf(ping, 0, 0, Buffer.alloc(8, number));
+  const answered = (peer: WirePeer): (number | undefined)[] => peer.of(ping, 0).map(({ payload }) => payload[0]);
+
+  it('that measure a small answer wait if they follow the last one closely', async () => {
+    const peer = new WirePeer();
+    await peer.send(echo(1));
+    await peer.send(pingOf(1), echo(3));
+    await peer.send(pingOf(2), echo(5));
+    await peer.pass(pingHoldMs - 1);
+    expect([answered(peer), peer.endOf(5)]).toEqual([[1], 'status 0']);
+    await peer.pass(1);
+    expect(answered(peer)).toEqual([1, 2]);
+  });
+
+  it('are answered at once without data between them, or after a pause', async () => {
+    const peer = new WirePeer();
+    await peer.send(pingOf(1), pingOf(2), echo(1));
+    await peer.pass(pingHoldMs);
+    await peer.send(pingOf(3));
+    expect(answered(peer)).toEqual([1, 2, 3]);
+  });
+
+  it('wait no longer when much data was sent, so that the window of the client can grow', async () => {
+    const peer = new WirePeer();
+    await peer.send(pingOf(1), openOf(1, 'Hold'));
+    heldIn(peer).write(Buffer.alloc(pingHoldBytesMax - 11));
+    await peer.send(pingOf(2));
+    heldIn(peer).write(Buffer.alloc(0));
+    await peer.pass(0);
+    expect(answered(peer)).toEqual([1]);
+    heldIn(peer).write(Buffer.alloc(0));
+    await peer.pass(0);
+    expect(answered(peer)).toEqual([1, 2]);
+  });
+
+  it('are all answered in order if the client sends another while one waits', async () => {
+    const peer = new WirePeer();
+    await peer.send(pingOf(1), echo(1));
+    await peer.send(pingOf(2), pingOf(3));
+    expect(answered(peer)).toEqual([1, 2, 3]);
+  });
+});
+
 describe('header blocks', () => {
   it.each([
     [0, 'status 0'],

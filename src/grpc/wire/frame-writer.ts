@@ -62,6 +62,8 @@ export class FrameWriter {
   #isClosed = false;
   /** The client has changed the size of its table of headers, and wants to hear that this side knows. */
   owesTableSize = false;
+  /** The payload of all DATA frames so far. */
+  dataBytes = 0;
 
   constructor(options: FrameWriterOptions) {
     this.#options = options;
@@ -88,6 +90,7 @@ export class FrameWriter {
     this.#buffer[at + 4] = flags;
     this.#buffer.writeUInt32BE(streamId, at + 5);
     this.#length = at + frameHeadBytes;
+    if (type === frameTypes.data) this.dataBytes += length;
     this.#schedule();
   }
 

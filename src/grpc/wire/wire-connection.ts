@@ -15,6 +15,7 @@ import {
 } from './frames.ts';
 import { HeaderDecoder } from './hpack.ts';
 import { FrameWriter, type Turn, type WireSocket } from './frame-writer.ts';
+import { PingAnswers } from './ping-answers.ts';
 import { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 import { Streams } from './streams.ts';
@@ -51,6 +52,7 @@ export class WireConnection {
   readonly #output: FrameWriter;
   readonly #streams: Streams;
   readonly #guard: FloodGuard;
+  readonly #pings: PingAnswers;
   readonly #reader = new FrameReader((type, flags, id, payload) => this.#frame(type, flags, id, payload));
   readonly #decoder = new HeaderDecoder();
   #prefaceLeft = prefaceBytes;
@@ -76,6 +78,7 @@ export class WireConnection {
     this.#busy = { atMs: clock.monotonicMs(), streamId: 0 };
     const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onRoom: () => this.#goOn() });
     this.#output = output;
+    this.#pings = new PingAnswers(output, clock, limits);
     const onEmpty = (): void => void (this.#servesTo === undefined || this.#end());
     this.#streams = new Streams({ output, clock, limits, onAnswered: () => this.#guard.earn(), onEmpty });
     const settings = Buffer.alloc(2 * settingBytes);
@@ -120,6 +123,7 @@ export class WireConnection {
   }
 
   #goOn(): void {
+    this.#pings.sent();
     if (this.#isPaused) this.#options.socket.resume();
     this.#isPaused = false;
     this.#streams.pump();
@@ -304,7 +308,7 @@ export class WireConnection {
   }
 
   #pinged(flags: number, payload: Buffer): void {
-    if ((flags & frameFlags.ack) === 0) return this.#output.frame(frameTypes.ping, frameFlags.ack, 0, payload);
+    if ((flags & frameFlags.ack) === 0) return this.#pings.pinged(payload);
     if (!this.#awaitsPong) return;
     this.#awaitsPong = false;
     this.#after(this.#options.limits.keepaliveTimeMs, () => this.#ping());
@@ -344,6 +348,7 @@ export class WireConnection {
     if (this.#isEnded) return;
     const { limits, socket } = this.#options;
     this.#isEnded = true;
+    this.#pings.close();
     this.#output.close();
     this.#streams.closeAll();
     socket.end();
@@ -354,6 +359,7 @@ export class WireConnection {
   #closed(): void {
     this.#isEnded = true;
     this.#timer?.cancel();
+    this.#pings.close();
     this.#output.close();
     this.#streams.closeAll();
     this.#options.onClosed();
