@@ -114,6 +114,14 @@ describe('LeaseService', () => {
     expect(bench.patience).toEqual([false, true, false, true]);
   });
 
+  it('gives many renewals within one tick a round of their own', () => {
+    const renew = (count: number): void => void bench.leases.renew(Array.from({ length: count }, () => 99));
+    for (const count of [leaseBounds.patientRenewalsMax - 1, 1, leaseBounds.patientRenewalsMax - 1]) renew(count);
+    bench.ticks(1);
+    renew(1);
+    expect(bench.patience).toEqual([true, false, true, true]);
+  });
+
   it('ends a lease that nobody renews, not before its time, and its instance goes', () => {
     bench.ticks(ttlTicks);
     expect(bench.proposals).toEqual([]);

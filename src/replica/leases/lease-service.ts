@@ -23,6 +23,8 @@ export const leaseBounds = {
    * A lease that lives for at least so many heartbeats is confirmed with the next one. That saves a round of its own.
    */
   patientHeartbeatsMin: 20,
+  /** So many renewals within one tick are worth a round of their own, as when all clients return after an outage. */
+  patientRenewalsMax: 256,
 } as const;
 
 /**
@@ -83,6 +85,8 @@ export class LeaseService implements Duty {
   readonly #options: LeaseServiceOptions;
   #leadership: Leadership | undefined;
   #nowTick = 0;
+  /** Since the last tick, or the last round for renewals. */
+  #patientRenewals = 0;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
@@ -146,7 +150,7 @@ export class LeaseService implements Duty {
     const arrivalTick = this.#nowTick;
     for (const leaseId of leaseIds) this.#touch(leadership, leaseId, arrivalTick);
     try {
-      await this.#options.barrier(leaseIds.every((leaseId) => this.#isPatient(leadership, leaseId)));
+      await this.#options.barrier(this.#mayWait(leadership, leaseIds));
     } catch {
       return unavailable(leaseIds);
     }
@@ -159,6 +163,7 @@ export class LeaseService implements Duty {
 
   tick(nowTick: number, stalled: boolean): void {
     this.#nowTick = nowTick;
+    this.#patientRenewals = 0;
     const leadership = this.#leadership;
     if (leadership === undefined) return;
     if (leadership.waitingForEnd.size > 0) this.#wakeLate(leadership);
@@ -215,6 +220,15 @@ export class LeaseService implements Duty {
       if (lease !== undefined && !lease.ended) leadership.deadlines.begin(lease, nowTick);
     }
     return leadership.deadlines.touch(leaseId, nowTick);
+  }
+
+  /** Whether these renewals are confirmed with the next heartbeat. Otherwise their round takes all that wait along. */
+  #mayWait(leadership: Leadership, leaseIds: readonly number[]): boolean {
+    this.#patientRenewals += leaseIds.length;
+    const areFew = this.#patientRenewals < leaseBounds.patientRenewalsMax;
+    if (areFew && leaseIds.every((leaseId) => this.#isPatient(leadership, leaseId))) return true;
+    this.#patientRenewals = 0;
+    return false;
   }
 
   /**
