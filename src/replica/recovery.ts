@@ -36,7 +36,9 @@ export async function recover(
   consensus: ConsensusPort,
   createState: () => Registry,
 ): Promise<Recovered> {
-  const opened = await openState(storage, createState);
+  // On the other thread, meanwhile. If that thread is gone, `recover` says so.
+  const reading = consensus.readAhead().catch(() => undefined);
+  const opened = await openState(storage, createState).finally(() => reading);
   const found = await consensus.recover(memberId, opened.flushed);
   const { index } = opened.flushed;
   const { baseIndex, lastIndex, membership } = found;

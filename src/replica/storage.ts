@@ -35,7 +35,7 @@ export interface OpenedLog {
 }
 
 /** What the consensus side needs. */
-export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' | 'openLog'>;
+export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' | 'readAhead' | 'openLog'>;
 
 /** What the serving side needs. */
 export type ServingStorage = Pick<ReplicaStorage, 'identity' | 'fence' | 'replaces' | 'openState' | 'space'>;
@@ -56,6 +56,8 @@ export interface ReplicaStorage {
   openHardState(): Promise<HardStateFile>;
   /** @param damaged Replaces a damaged state by an empty one. Default: rejects, and changes nothing. */
   openState(damaged?: 'start-over'): Promise<StateDirectory>;
+  /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */
+  readAhead(): Promise<void>;
   /** Rejects with StorageError 'damaged' if no other member can repair the log. Then nothing was removed. */
   openLog(opening: LogOpening): Promise<OpenedLog>;
 }

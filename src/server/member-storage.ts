@@ -9,6 +9,7 @@ import { DiskNote } from '../storage/disk-note.ts';
 import { DiskSpace } from '../storage/disk-space.ts';
 import { openHardState } from '../storage/hard-state-file.ts';
 import { openIdentity } from '../storage/identity-file.ts';
+import { type ReadLog, readLog } from '../storage/log-recovery.ts';
 import type { LogBase } from '../storage/log-types.ts';
 import { openLog } from './open-log.ts';
 import { SegmentedLog } from '../storage/segmented-log.ts';
@@ -46,6 +47,7 @@ export async function openServingStorage(options: Omit<MemberStorageOptions, 'se
 /** The part that the consensus side uses, perhaps on its own thread: log and hard state. */
 export function consensusStorage(options: Omit<MemberStorageOptions, 'engine'>): ConsensusStorage {
   const { disk, segmentBytes } = options;
+  let ahead: ReadLog | undefined;
   return {
     create: async (membership: MembershipRecord) => {
       if (await SegmentedLog.isInitialised(disk)) await renewMembership(options, membership);
@@ -54,7 +56,15 @@ export function consensusStorage(options: Omit<MemberStorageOptions, 'engine'>):
       await hardState.close();
     },
     openHardState: () => openHardState(disk, { isNewDirectory: false }),
-    openLog: (opening) => openLog(options, opening),
+    readAhead: async () => {
+      // If this fails, `openLog` reads again, and repairs or reports.
+      ahead = await readLog(disk).catch(() => undefined);
+    },
+    openLog: (opening) => {
+      const read = ahead;
+      ahead = undefined;
+      return openLog(options, opening, read);
+    },
   };
 }
 

@@ -4,7 +4,7 @@ import type { LogOpening, OpenedLog } from '../replica/storage.ts';
 import type { Disk } from '../storage/disk.ts';
 import { DiskNote } from '../storage/disk-note.ts';
 import type { RecoveredLog } from '../storage/entry-log.ts';
-import { knownMark } from '../storage/log-recovery.ts';
+import { knownMark, type ReadLog } from '../storage/log-recovery.ts';
 import { beginLogAt, membershipAfter, removeSegmentsBefore, restartOfDamagedLog } from '../storage/log-repair.ts';
 import type { LogBase } from '../storage/log-types.ts';
 import { logDirectory } from '../storage/segment.ts';
@@ -22,8 +22,10 @@ const doubt = 'the end of the log may be lost: its last write is not whole, and 
 /**
  * Opens the log of a member. A damaged one gives way to an empty one that the peers fill; a note on disk says so until
  * that is done, and what was left of the old one stays until then.
+ *
+ * @param read The log, if it was read ahead.
  */
-export async function openLog(storage: LogStorage, opening: LogOpening): Promise<OpenedLog> {
+export async function openLog(storage: LogStorage, opening: LogOpening, read?: ReadLog): Promise<OpenedLog> {
   const { disk } = storage;
   const { mayRepair, state } = opening;
   const note = new DiskNote(disk, 'log-damaged');
@@ -33,7 +35,7 @@ export async function openLog(storage: LogStorage, opening: LogOpening): Promise
   if (isDoubtful) await note.write((damage = doubt));
   let opened;
   try {
-    opened = await open(storage, opening, damage !== undefined);
+    opened = await open(storage, opening, damage !== undefined, read);
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') throw error;
     const mark = await restartOfDamagedLog(disk, state);
@@ -69,8 +71,9 @@ async function open(
   { clock, disk, segmentBytes }: LogStorage,
   { onFailure, state: { index, installed } }: LogOpening,
   isDamaged: boolean,
+  read?: ReadLog,
 ): Promise<Pick<OpenedLog, 'log' | 'recovered'>> {
-  const opened = await SegmentedLog.open(disk, {
+  const options = {
     clock,
     // A damaged log may end before the state.
     appliedIndex: isDamaged ? 0 : index,
@@ -78,7 +81,8 @@ async function open(
     keepsEarlier: isDamaged,
     segmentBytes,
     onFailure,
-  });
+  };
+  const opened = await SegmentedLog.open(disk, options, read);
   if (installed === undefined || holds(opened.recovered, installed.base)) return opened;
   // The member ended after it installed a snapshot, but before it restarted its log there: does that now.
   const { base, membership } = installed;

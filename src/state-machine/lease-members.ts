@@ -27,7 +27,8 @@ export class LeaseMembers {
     return this.#many.get(leaseSlot)?.size ?? 0;
   }
 
-  add(leaseSlot: number, arena: ServiceArena, id: string): void {
+  /** @param isLast Its key comes after those of all others on the lease. */
+  add(leaseSlot: number, arena: ServiceArena, id: string, isLast: boolean = false): void {
     const member = memberOf(arena, id);
     const sole = this.#sole.get(leaseSlot);
     let many = this.#many.get(leaseSlot);
@@ -37,11 +38,11 @@ export class LeaseMembers {
     }
     if (many === undefined) {
       many = new SortedBlocks((length) => new Float64Array(length));
-      many.seek(() => 0);
-      many.insert(sole - 1);
+      many.append(sole - 1);
       this.#sole.set(leaseSlot, 0);
       this.#many.set(leaseSlot, many);
     }
+    if (isLast) return many.append(member);
     assert(!this.#seek(many, member), 'instance is on the lease already');
     many.insert(member);
   }

@@ -186,6 +186,11 @@ export class LeaseTable {
     this.#members.add(this.#slotOf(leaseId), arena, id);
   }
 
+  /** The same for a load, where instances come in the order of their keys. */
+  attachLoaded(leaseId: number, arena: ServiceArena, id: string): void {
+    this.#members.add(this.#slotOf(leaseId), arena, id, true);
+  }
+
   /** The instance is still in its arena. True where the lease is gone with it. */
   detach(leaseId: number, arena: ServiceArena, id: string): boolean {
     const slot = this.#slotOf(leaseId);

@@ -50,7 +50,7 @@ export function recordLoaders(
       const meta = checkedMetaOf(view);
       assert(meta.modifyRevision <= counters.revision, 'instance from the future');
       const arena = catalog.load(name, view, meta.modifyRevision);
-      if (meta.leaseId !== 0) leases.attach(meta.leaseId, arena, name.id);
+      if (meta.leaseId !== 0) leases.attachLoaded(meta.leaseId, arena, name.id);
     },
     service: ({ namespace, service }, value) => catalog.loadRemoval(namespace, service, value, counters.revision),
     request: ({ sequence }, value) => requests.load(sequence, value, counters.replicatedTimeMs),

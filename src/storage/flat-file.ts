@@ -89,20 +89,29 @@ export async function removeFlat(directory: string): Promise<void> {
 }
 
 async function readBlocks(file: FileHandle, last: number, add: Parameters<FlatState['read']>[0]): Promise<void> {
-  let buffer = Buffer.allocUnsafeSlow(blockBytesMin * 2);
+  // The pool reads the next block into one buffer, while this thread unpacks the other.
+  let [buffer, other] = [Buffer.allocUnsafeSlow(blockBytesMin * 2), Buffer.allocUnsafeSlow(blockBytesMin * 2)];
   let checksum = 0;
-  // Each read also takes the head of the next block.
-  let head = (await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes))).subarray(headBytes);
-  while (head.length > 0) {
+  const readAfter = async (head: Buffer): Promise<{ records: Buffer; nextHead: Buffer } | undefined> => {
+    if (head.length === 0) return undefined;
     const [length, expected] = [head.readUInt32LE(0), head.readUInt32LE(4)];
     if (length > blockBytesMax) throw new Error(`a block of ${length} bytes`);
+    [buffer, other] = [other, buffer];
     if (length + blockHeadBytes > buffer.length) buffer = Buffer.allocUnsafeSlow(length + blockHeadBytes);
     const bytes = await readNext(file, buffer.subarray(0, length + blockHeadBytes));
     const records = bytes.subarray(0, length);
     checksum = crc32(records, checksum);
     if (records.length < length || checksum !== expected) throw new Error('a block does not match its checksum');
-    unpackRecords(records, add);
-    head = bytes.subarray(length);
+    return { records, nextHead: bytes.subarray(length) };
+  };
+  const first = await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes));
+  for (let block = await readAfter(first.subarray(headBytes)); block !== undefined; ) {
+    const reading = readAfter(block.nextHead);
+    try {
+      unpackRecords(block.records, add);
+    } finally {
+      block = await reading;
+    }
   }
   if (checksum !== last) throw new Error('blocks are missing at the end');
 }

@@ -24,6 +24,13 @@ export interface RecoveredSegments {
   readonly markProblem: StorageError | undefined;
 }
 
+/** The segments of a log as they were found. Valid until something is written to the log. */
+export interface ReadLog {
+  readonly found: FoundMark;
+  readonly numbers: readonly number[];
+  readonly scan: LogScan;
+}
+
 /**
  * Whether `initialiseLog` was completed here.
  *
@@ -62,20 +69,19 @@ export async function initialiseLog(
 }
 
 /**
- * Reads the log, wipes a torn last write, removes what a crash left over, and makes durable what was read.
+ * Wipes a torn last write, removes what a crash left over, and makes durable what was read.
  *
  * @param keepsEarlier Segments before the log stay: they are what is left of it from before a repair.
  * @throws StorageError 'damaged' with file and offset; nothing was changed then.
  */
 export async function recoverLog(
   disk: Disk,
+  { found, numbers, scan }: ReadLog,
   known: KnownProgress,
   keepsEarlier: boolean = false,
 ): Promise<RecoveredSegments> {
-  const found = await knownMark(disk);
   const { mark, problem: markProblem } = found;
-  const numbers = await segmentNumbers(disk);
-  const scanned = await scan(disk, mark, known, numbers);
+  const scanned = scan.finish(known);
   // From here on the disk is written. Names first: a mark that was renamed but not yet durable may not remove segments.
   await disk.syncDirectory('');
   await disk.syncDirectory(logDirectory);
@@ -101,12 +107,15 @@ export async function knownMark(disk: Disk): Promise<FoundMark> {
   throw new StorageError('damaged', markPath, 'is missing: this directory held a log, which was emptied or moved');
 }
 
-async function scan(
-  disk: Disk,
-  mark: CompactionMark,
-  known: KnownProgress,
-  numbers: readonly number[],
-): Promise<ScannedLog> {
+/**
+ * Reads and checks the segments, and changes nothing.
+ *
+ * @throws StorageError 'damaged' with file and offset.
+ */
+export async function readLog(disk: Disk): Promise<ReadLog> {
+  const found = await knownMark(disk);
+  const { mark } = found;
+  const numbers = await segmentNumbers(disk);
   const kept = numbers.filter((number) => number >= mark.firstSegment);
   for (let position = 0; position < Math.max(1, kept.length); position++) {
     const expected = mark.firstSegment + position;
@@ -117,13 +126,13 @@ async function scan(
       'the segment is missing; the mark or a later one needs it',
     );
   }
-  const scan = new LogScan(mark, known);
+  const scan = new LogScan(mark);
   for (const number of kept) {
     const bytes = await readSegment(disk, number);
     scan.add(number, bytes);
     release(bytes);
   }
-  return scan.finish();
+  return { found, numbers, scan };
 }
 
 /**

@@ -53,7 +53,7 @@ export async function removeSegmentsBefore(disk: Disk, first: number): Promise<v
 
 /** The entries after the mark up to the first damage. */
 async function intactEntries(disk: Disk, mark: CompactionMark, numbers: readonly number[]): Promise<readonly Entry[]> {
-  const scan = new LogScan(mark, { appliedIndex: 0 });
+  const scan = new LogScan(mark);
   try {
     for (let number = mark.firstSegment; numbers.includes(number); number++) {
       const bytes = await readSegment(disk, number);

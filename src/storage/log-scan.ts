@@ -62,7 +62,6 @@ interface Place {
  */
 export class LogScan {
   readonly #mark: CompactionMark;
-  readonly #known: KnownProgress;
   readonly #segments: Segment[] = [];
   #nextSequence: number;
   /** Greatest that a frame carries. */
@@ -73,9 +72,8 @@ export class LogScan {
   /** Contiguous; the first may lie before the mark's base. Undefined until the first frame. */
   #list: { start: number; hashBefore: string; entries: Entry[] } | undefined;
 
-  constructor(mark: CompactionMark, known: KnownProgress) {
+  constructor(mark: CompactionMark) {
     this.#mark = mark;
-    this.#known = known;
     this.#nextSequence = mark.firstSequence;
   }
 
@@ -110,7 +108,7 @@ export class LogScan {
     return list === undefined ? [] : list.entries.slice(Math.max(0, this.#mark.base.index + 1 - list.start));
   }
 
-  finish(): ScannedLog {
+  finish({ appliedIndex, installedIndex }: KnownProgress): ScannedLog {
     const { base, durableSequence } = this.#mark;
     const end = must(this.#end, 'end of the log');
     const lastIndex = this.#lastIndex();
@@ -118,7 +116,6 @@ export class LogScan {
     if (this.#nextSequence < durableSequence) {
       throw damaged(end, `frame ${this.#nextSequence} is gone; all before frame ${durableSequence} were durable`);
     }
-    const { appliedIndex, installedIndex } = this.#known;
     const restartDue = installedIndex !== undefined && lastIndex < installedIndex;
     if (lastIndex < appliedIndex && !restartDue) {
       throw damaged(end, `the log ends with entry ${lastIndex}, but entries up to ${appliedIndex} were applied`);

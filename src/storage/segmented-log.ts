@@ -17,7 +17,7 @@ import {
   payloadRoom,
 } from './frame.ts';
 import type { RecoveredSegments } from './log-recovery.ts';
-import { initialiseLog, isLogInitialised, recoverLog } from './log-recovery.ts';
+import { initialiseLog, isLogInitialised, type ReadLog, readLog, recoverLog } from './log-recovery.ts';
 import type { Entry, LogBase } from './log-types.ts';
 import { PrefixIndex } from './prefix-index.ts';
 import { assertSegmentBytes, logDirectory, segmentBytesDefault } from './segment.ts';
@@ -132,15 +132,17 @@ export class SegmentedLog implements EntryLog {
   /**
    * Opens the log: what was read is durable when this resolves. One at a time for one disk.
    *
+   * @param read Default: the log is read now.
    * @throws StorageError 'damaged' with file and byte offset where anything is missing that was, or may have been,
    *   acknowledged. Only a write that a crash cut off is wiped.
    */
   static async open(
     disk: Disk,
     options: SegmentedLogOptions,
+    read?: ReadLog,
   ): Promise<{ readonly log: SegmentedLog; readonly recovered: RecoveredLog }> {
     assertSegmentBytes(options.segmentBytes ?? segmentBytesDefault);
-    const found = await recoverLog(disk, options, options.keepsEarlier);
+    const found = await recoverLog(disk, read ?? (await readLog(disk)), options, options.keepsEarlier);
     const { base, membership } = found.mark;
     const { entries, commit, torn } = found.scanned;
     const wiped = torn && { file: torn.path, offset: torn.at, pages: torn.pages };

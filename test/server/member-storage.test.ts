@@ -31,4 +31,23 @@ describe('openMemberStorage', () => {
       await log.close();
     }
   });
+
+  it('uses a log that was read ahead for one opening, and reads again for the next', async () => {
+    const clock = new ManualClock();
+    const disk = new MemoryDisk();
+    const engine = new MemoryStateEngine({ disk, clock, crashable: true });
+    const storage = await openMemberStorage({ clock, disk, engine, segmentBytes: 64 * 1024 });
+    const state = { index: 0, prefixHash: '', isLost: false, installed: undefined };
+    const opening = { state, mayRepair: () => false, onFailure: () => undefined };
+    // There is no log yet: that is left to the opening.
+    await storage.readAhead();
+    await storage.create(membership('b'));
+    await storage.readAhead();
+    const first = await storage.openLog(opening);
+    await first.log.restart(first.recovered.base, membership('c'));
+    await first.log.close();
+    const second = await storage.openLog(opening);
+    await second.log.close();
+    expect([first.recovered.membership, second.recovered.membership]).toEqual([membership('b'), membership('c')]);
+  });
 });

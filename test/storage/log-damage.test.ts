@@ -56,12 +56,12 @@ describe('damage in the log', () => {
   /** Scans with one byte changed and expects damage of exactly this page to be named. */
   const expectNamed = (number: number, offset: number, mask: number): void => {
     const changed = must(contents.get(number), 'content');
-    const scan = new LogScan(mark, { appliedIndex: 0 });
+    const scan = new LogScan(mark);
     let caught: unknown;
     changed[offset] = must(changed[offset], 'byte') ^ mask;
     try {
       for (const [one, bytes] of contents) scan.add(one, bytes);
-      scan.finish();
+      scan.finish({ appliedIndex: 0 });
     } catch (error) {
       caught = error;
     }

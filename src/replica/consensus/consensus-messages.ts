@@ -26,6 +26,7 @@ export type AskedMethod =
   | 'listen'
   | 'askForm'
   | 'create'
+  | 'readAhead'
   | 'recover'
   | 'endRepair'
   | 'offerSnapshot'

@@ -107,6 +107,8 @@ export interface ConsensusPort {
   askForm(address: string, own: FormState, timeoutMs: number): Promise<FormState>;
   /** Creates an empty log and hard state for a new cluster. */
   create(membership: MembershipRecord): Promise<void>;
+  /** Reads the log for `recover`, while the caller loads the state. */
+  readAhead(): Promise<void>;
   /**
    * Opens the log and the hard state, and increases the boot. Rejects with StorageError if the member must not start.
    */

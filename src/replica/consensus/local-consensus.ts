@@ -122,6 +122,10 @@ export class LocalConsensus implements ConsensusPort {
     return this.#options.storage.create(membership);
   }
 
+  readAhead(): Promise<void> {
+    return this.#options.storage.readAhead();
+  }
+
   async recover(memberId: MemberId, state: FlushedState): Promise<RecoveredConsensus> {
     const { storage } = this.#options;
     this.#memberId = memberId;

@@ -44,6 +44,7 @@ export class RemoteConsensus implements ConsensusPort {
   readonly listen: ConsensusPort['listen'] = this.#asking('listen');
   readonly askForm: ConsensusPort['askForm'] = this.#asking('askForm');
   readonly create: ConsensusPort['create'] = this.#asking('create');
+  readonly readAhead: ConsensusPort['readAhead'] = this.#asking('readAhead');
   readonly recover: ConsensusPort['recover'] = this.#asking('recover');
   readonly endRepair: ConsensusPort['endRepair'] = this.#asking('endRepair');
   readonly changeMembership: ConsensusPort['changeMembership'] = this.#asking('changeMembership');

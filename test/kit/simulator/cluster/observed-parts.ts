@@ -154,6 +154,7 @@ export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaSt
     replaces: storage.replaces,
     openState: (damaged) => storage.openState(damaged),
     space: storage.space,
+    readAhead: () => storage.readAhead(),
     openLog: async (opening) => {
       found = await storage.openLog(opening);
       return found;
