@@ -8,6 +8,8 @@ export type Uint64 = number | bigint;
 
 /** A writer keeps at most this much memory between two messages. */
 const bytesKeptMax = 1024 * 1024;
+/** Up to this length, a loop is faster than the two calls of Node that measure and write a text. */
+const shortTextUnitsMax = 64;
 const fieldNumberMax = 536_870_911;
 const loneSurrogate = /\p{Surrogate}/u;
 
@@ -82,6 +84,7 @@ export class WireWriter {
 
   /** Length and UTF-8, without a tag. A lone surrogate has no UTF-8 and is a broken invariant. */
   sizedString(text: string): this {
+    if (text.length <= shortTextUnitsMax && this.#shortAscii(text)) return this;
     const length = Buffer.byteLength(text, 'utf8');
     assert(length === text.length || !loneSurrogate.test(text), 'string holds a lone surrogate');
     this.varint(length);
@@ -164,9 +167,19 @@ export class WireWriter {
 
   /** The message as a copy that the caller owns; the writer is empty afterwards. */
   finish(): Uint8Array {
-    assert(this.#open.length === 0, 'finish inside a sub-message');
     const copy = new Uint8Array(this.#length);
-    copy.set(this.#buffer.subarray(0, this.#length));
+    copy.set(this.peek());
+    this.reset();
+    return copy;
+  }
+
+  /**
+   * As `finish`, but several times faster, since small messages share a block of Node's pool. Use it only for messages
+   * that are soon dropped: each one keeps its whole block alive.
+   */
+  finishPooled(): Buffer {
+    const copy = Buffer.allocUnsafe(this.#length);
+    copy.set(this.peek());
     this.reset();
     return copy;
   }
@@ -182,6 +195,22 @@ export class WireWriter {
     this.#length = 0;
     this.#open.length = 0;
     if (this.#buffer.length > bytesKeptMax) this.#buffer = Buffer.allocUnsafeSlow(256);
+  }
+
+  /** False: the text is not ASCII, and nothing was written. */
+  #shortAscii(text: string): boolean {
+    const { length } = text;
+    this.#reserve(1 + length);
+    const buffer = this.#buffer;
+    const start = this.#length + 1;
+    for (let at = 0; at < length; at += 1) {
+      const code = text.charCodeAt(at);
+      if (code >= 0x80) return false;
+      buffer[start + at] = code;
+    }
+    buffer[start - 1] = length;
+    this.#length = start + length;
+    return true;
   }
 
   #reserve(count: number): void {

@@ -21,7 +21,7 @@ import { causeNumbers } from '../watch/batch-encoder.ts';
 import { writeHeader } from './render-header.ts';
 
 // Answers of rollcall.v1.Registry as bytes; the numbers are those of the fields in proto/rollcall/v1/registry.proto.
-// One writer is enough: a render function writes a whole message without giving way, and `finish` hands out a copy.
+// One writer is enough: a render function writes a whole message without giving way, and `finishPooled` hands out a copy.
 const writer = new WireWriter();
 const batchStatuses: Readonly<Record<BatchOutcome['status'], number>> = { registered: 1, replaced: 2, kept: 3 };
 
@@ -29,7 +29,7 @@ export function renderRegister(answer: RegisterAnswer): Uint8Array {
   begin(answer.header);
   writer.uint(2, answer.incarnation).uint(3, answer.leaseId).uint(4, answer.ttlMs).bool(5, answer.replaced);
   if (answer.chosen !== undefined) writer.bytesPresent(6, answer.chosen);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderBatchRegister(answer: BatchRegisterAnswer): Uint8Array {
@@ -38,43 +38,43 @@ export function renderBatchRegister(answer: BatchRegisterAnswer): Uint8Array {
   for (const { status, incarnation } of answer.results) {
     writer.beginMessage(4).uint(1, batchStatuses[status]).uint(2, incarnation).endMessage();
   }
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 /** Of SetStatus as well. */
 export function renderUpdate(answer: UpdateAnswer): Uint8Array {
   begin(answer.header);
   writer.bool(2, answer.changed);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderDeregister(answer: DeregisterAnswer): Uint8Array {
   begin(answer.header);
   writer.bool(2, answer.existed);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderGrantLease(answer: GrantLeaseAnswer): Uint8Array {
   begin(answer.header);
   writer.uint(2, answer.leaseId).uint(3, answer.ttlMs);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderRevokeLease(answer: RevokeLeaseAnswer): Uint8Array {
   begin(answer.header);
   writer.bool(2, answer.existed).uint(3, answer.instances);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderRenewLease(ttlMs: number): Uint8Array {
   writer.reset();
-  return writer.uint(1, ttlMs).finish();
+  return writer.uint(1, ttlMs).finishPooled();
 }
 
 export function renderGetLease(answer: GetLeaseAnswer): Uint8Array {
   begin(answer.header);
   writer.uint(2, answer.ttlMs).uint(3, answer.instances).bool(4, answer.isSession);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 /** Answers for `results[from, to)`: those of one request. */
@@ -85,7 +85,7 @@ export function renderKeepAlive(results: readonly RenewAnswer[], from: number, t
     writer.uint(1, result.leaseId).uint(2, renewStatusNumber(result.status)).uint(3, result.ttlMs);
     writer.endMessage();
   }
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 /** The views go in as the bytes that are kept; nothing of them is decoded. */
@@ -109,7 +109,7 @@ export function renderListServices(answer: ListServicesAnswer): Uint8Array {
     writer.endMessage();
   }
   writer.string(3, answer.nextPageToken).uint(4, answer.firstRevision);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderListNamespaces(answer: ListNamespacesAnswer): Uint8Array {
@@ -118,7 +118,7 @@ export function renderListNamespaces(answer: ListNamespacesAnswer): Uint8Array {
     writer.beginMessage(2).string(1, namespace).uint(2, services).endMessage();
   }
   writer.string(3, answer.nextPageToken).uint(4, answer.firstRevision);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 export function renderListChanges(answer: ListChangesAnswer): Uint8Array {
@@ -135,7 +135,7 @@ export function renderListChanges(answer: ListChangesAnswer): Uint8Array {
     if (by !== undefined) writer.uint(8, by.wallMs).string(9, by.actor).string(10, by.origin);
     writer.endMessage();
   }
-  return writer.uint(3, answer.nextBeforeRevision).finish();
+  return writer.uint(3, answer.nextBeforeRevision).finishPooled();
 }
 
 function changeKindNumber(event: ChangeEvent): number {

@@ -40,7 +40,7 @@ export function renderSessionAnswer(answer: SessionAnswer): Uint8Array {
       unreachable(answer);
   }
   writer.endMessage();
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 function writeResult({ status, incarnation, reason, message }: SessionResult): void {

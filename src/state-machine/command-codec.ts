@@ -104,7 +104,7 @@ export function encodeCommand(command: Command): Uint8Array {
   actorShape.write(writer, actor);
   writer.byte(kinds.indexOf(body.kind));
   shapeOf(body.kind).write(writer, body);
-  return writer.finish();
+  return writer.finishPooled();
 }
 
 /** Throws InvariantError unless the bytes are exactly what this version writes. */

@@ -23,10 +23,9 @@ export class StateHash {
   /** Takes out what was added with the same key and value. */
   remove(key: string, value: Uint8Array): void {
     this.#digest(key, value);
-    const { 0: a = 0, 1: b = 0, 2: c = 0, 3: d = 0 } = this.#summand;
     // The negative in two's complement: all bits inverted, plus one.
-    const negative = Uint32Array.of(~a >>> 0, ~b >>> 0, ~c >>> 0, ~d >>> 0);
-    addTo(this.#sum, negative);
+    for (let word = 0; word < sha256HeadWords; word += 1) this.#summand[word] = ~(this.#summand[word] as number);
+    addTo(this.#sum, this.#summand);
     addTo(this.#sum, one);
   }
 

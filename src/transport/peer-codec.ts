@@ -88,9 +88,9 @@ export function encodeItems(messages: readonly Message[], forwarded: readonly Fo
   for (const call of forwarded) {
     writer.uint(1, call.id).bool(2, call.answer);
     if (call.body.length > 0) writer.tag(3, 2).varint(call.body.length);
-    const headBytes = writer.finish();
+    const headBytes = writer.finishPooled();
     const size = headBytes.length + call.body.length;
-    const frame = writer.tag(batchFields.forwarded, 2).varint(size).raw(headBytes).finish();
+    const frame = writer.tag(batchFields.forwarded, 2).varint(size).raw(headBytes).finishPooled();
     items.push({ parts: [frame, call.body], bytes: frame.length + call.body.length });
   }
   return items;

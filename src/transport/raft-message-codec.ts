@@ -97,10 +97,10 @@ const hashPattern = /^[0-9a-f]{16}$/;
  */
 export function encodeMessage(field: number, message: Message): Encoded {
   writer.uint(1, message.term).uint(10, message.fromBoot).uint(11, message.toBoot);
-  const headBytes = writer.finish();
+  const headBytes = writer.finishPooled();
   const body = encodeBody(message);
   const size = headBytes.length + body.bytes;
-  const frame = writer.tag(field, 2).varint(size).raw(headBytes).finish();
+  const frame = writer.tag(field, 2).varint(size).raw(headBytes).finishPooled();
   return { parts: [frame, ...body.parts], bytes: frame.length + body.bytes };
 }
 
@@ -108,14 +108,14 @@ function encodeBody(message: Message): Encoded {
   if (message.kind === 'append') return encodeAppend(message);
   assert(message.kind !== 'snapshot', 'a snapshot message is not sent in a batch');
   const body = bodies[message.kind] as ProtoMessage<object>;
-  const part = body.write(writer.beginMessage(kinds[message.kind]), message).endMessage().finish();
+  const part = body.write(writer.beginMessage(kinds[message.kind]), message).endMessage().finishPooled();
   return { parts: [part], bytes: part.length };
 }
 
 /** Writes the entries last, and without copying large ones. */
 function encodeAppend(message: AppendRequest): Encoded {
   writer.uint(1, message.prevIndex).uint(2, message.prevTerm).string(3, message.prevHash).uint(5, message.commit);
-  const headBytes = writer.finish();
+  const headBytes = writer.finishPooled();
   let size = headBytes.length;
   for (const entry of message.entries) {
     const entryBytes = entrySize(entry);
@@ -131,10 +131,10 @@ function encodeAppend(message: AppendRequest): Encoded {
       writer.bytes(4, entry.data);
     } else {
       writer.tag(4, 2).varint(entry.data.length);
-      parts.push(writer.finish(), entry.data);
+      parts.push(writer.finishPooled(), entry.data);
     }
   }
-  if (writer.length > 0) parts.push(writer.finish());
+  if (writer.length > 0) parts.push(writer.finishPooled());
   assert(bytes === parts.reduce((sum, part) => sum + part.length, 0), 'size of an append as counted before');
   return { parts, bytes };
 }

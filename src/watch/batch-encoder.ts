@@ -108,10 +108,8 @@ export function encodeEnded(watchId: Uint64, error: RollcallError | undefined): 
 }
 
 export function joined(head: Uint8Array, body: Uint8Array): Uint8Array {
-  const response = new Uint8Array(head.length + body.length);
-  response.set(head, 0);
-  response.set(body, head.length);
-  return response;
+  // A Buffer, since a sink would otherwise make one for each watch that shares the response.
+  return Buffer.concat([head, body]);
 }
 
 function wholeMs(ageMs: number): number {

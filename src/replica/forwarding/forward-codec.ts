@@ -76,7 +76,7 @@ export function encodeRequest(request: ForwardRequest): Uint8Array {
       writer.beginMessage(7).uint(1, questionTopics.indexOf(request.topic)).bytesPresent(2, request.question);
       break;
   }
-  return writer.endMessage().finish();
+  return writer.endMessage().finishPooled();
 }
 
 /** Throws WireError for anything that `encodeRequest` does not write. */
@@ -135,7 +135,7 @@ export function encodeAnswer(answer: ForwardAnswer): Uint8Array {
       if (answer.answer !== undefined) writer.bytesPresent(1, answer.answer);
       break;
   }
-  return writer.endMessage().finish();
+  return writer.endMessage().finishPooled();
 }
 
 /** Throws WireError for anything that `encodeAnswer` does not write. */
