@@ -28,9 +28,9 @@ x-member: &member
   cpu_shares: 10240
   # The thread that holds elections may run before the others of its container (nice -10): a capability would not reach
   # the image's user.
-  # Docker without root cannot raise the limit: leave it out there.
+  # Docker without root cannot raise the limit: set ROLLCALL_NICE_LIMIT=0 there.
   ulimits:
-    nice: 30
+    nice: ${ROLLCALL_NICE_LIMIT:-30}
   # The image of a release has no program but `rollcall`. `whoami` needs no right, and succeeds only if this member
   # reaches a leader with a majority. `status` would fail in all containers when one member is down.
   healthcheck:

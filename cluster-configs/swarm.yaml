@@ -27,9 +27,9 @@ services:
     read_only: true
     cap_drop: [ALL]
     # The thread that holds elections may run before the others of its container (nice -10). Where Docker may not raise
-    # the limit, the container does not start: leave it out there.
+    # the limit, the container does not start: set ROLLCALL_NICE_LIMIT=0 there.
     ulimits:
-      nice: 30
+      nice: ${ROLLCALL_NICE_LIMIT:-30}
     # No healthcheck: the swarm ends a member whose check is late, as it may be on a busy machine.
     deploy:
       replicas: 1

@@ -1,11 +1,9 @@
 // The files for Docker say to Docker what they say to a reader.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { memberConfigOf } from '../../src/server/config.ts';
-import { Scratch } from '../cli/rollcall-process.ts';
 import { readText, root } from '../kit/project/project.ts';
-import { blockStarting } from './page-blocks.ts';
 
 interface Project {
   readonly services: Readonly<
@@ -95,29 +93,4 @@ it('a Docker swarm takes swarm.yaml, with the files of one member alone', (conte
   const files = [...stdout.matchAll(/file: (\S+)/g)].map(([, file]) => file);
   const names = ['member.crt', 'clients-ca.crt', 'member.key', 'members-ca.crt', 'member.yaml'];
   expect(new Set(files)).toEqual(new Set(names.map((name) => `/cluster/b/${name}`)));
-});
-
-it('Docker knows the options of containers.md, and each stack asks for a label that the page gives', (context) => {
-  if (spawnSync('docker', ['stack', 'config', '--help']).status !== 0)
-    context.skip('needs the command docker, 25 or newer');
-  const scratch = new Scratch();
-  onTestFinished(() => scratch.remove());
-  // No engine listens there, so nothing can reach one of this machine.
-  const env = { ...process.env, DOCKER_HOST: `unix://${scratch.file('none')}` };
-  const outputOf = (script: string): string => {
-    const { stdout, stderr, status } = spawnSync('sh', ['-ec', script], { cwd: root, encoding: 'utf8', env });
-    expect([status, stderr]).toEqual([0, '']);
-    return stdout;
-  };
-  const [load = '', swarm = ''] = ['docker load', 'docker node update'].map((start) =>
-    blockStarting('docs/operating/containers.md', start),
-  );
-  // The client refuses an unknown option before it prints its help.
-  const help = outputOf(`${load}${swarm}`.replace(/\bdocker .*/g, '$& --help'));
-  expect(help.match(/^Usage:/gm)).toHaveLength(1 + 2 * members.length);
-
-  const loop = swarm.slice(swarm.indexOf('for '));
-  const stacks = outputOf(loop.replace(/stack deploy .*(-c \S+).*/, 'stack config $1'));
-  const wanted = [...stacks.matchAll(/node\.labels\.(\w+) == (\w+)/g)].map(([, key, value]) => `${key}=${value}`);
-  expect(wanted).toEqual(swarm.match(/(?<=--label-add )\S+/g));
 });

@@ -3,28 +3,19 @@ import { expect, it } from 'vitest';
 import { readText, repositoryPaths } from '../kit/project/project.ts';
 import { blocksOf } from './page-blocks.ts';
 
-const engine = 'needs a Docker engine; release-pages.test.ts runs the members in the files of the image';
-const swarm = 'needs a swarm; compose-files.test.ts lets the client read the options and the stacks';
 const node = 'needs a node that runs pods; kubernetes-pages.test.ts runs it against pods that never start';
 const release = 'fetches Node.js and replaces dist/; release-pages.test.ts makes the files with the same functions';
 const minutes = 'takes minutes; .ci/run runs it with other options';
-const global = 'fetches packages; test/scripts/package.test.ts installs the package into a project';
 
 /** By page: how a command begins, and why it is left out. */
 const commands: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'README.md': { 'npm install --global': global, 'npm run chaos': minutes },
-  'docs/install.md': { 'docker load': engine, 'npm install --global': global, 'npm run release': release },
+  'README.md': { 'npm run chaos': minutes },
+  'docs/install.md': { 'npm run release': release },
   'docs/releases.md': { 'npm version': 'changes the repository', 'npm run release': release },
   'docs/CHAOS.md': { 'npm run chaos': minutes },
   'docs/SIMULATION.md': { 'npm run simulate': minutes },
   'docs/operating/cluster.md': {
     'systemctl enable --now': 'needs a running systemd; release-pages.test.ts enables the unit and runs its command',
-  },
-  'docs/operating/containers.md': {
-    'docker load': engine,
-    'docker compose': engine,
-    'docker node update': swarm,
-    'docker stack deploy': swarm,
   },
   'docs/operating/kubernetes.md': { 'kubectl exec': node, 'kubectl wait --for=condition=Ready': node },
 };

@@ -7,9 +7,8 @@ import { makeArchive, makeDebianPackage, makeImage } from '../../scripts/release
 import { canHoldProgram, makeExecutable } from '../../scripts/release/executable.ts';
 import { must } from '../../src/base/assert.ts';
 import { Scratch } from '../cli/rollcall-process.ts';
-import { launcher } from '../kit/processes/process-cluster.ts';
 import { readText, root } from '../kit/project/project.ts';
-import { type ComposeService, type Image, ImageContainers, unpackImage } from './image-containers.ts';
+import { prepareEngines, startEngine } from './docker-engine.ts';
 import { blockStarting, commandsOf } from './page-blocks.ts';
 import { quoted, Sandbox } from './sandbox.ts';
 import { isInstalled } from './terminal.ts';
@@ -134,54 +133,72 @@ it('cluster.md installs the Debian package on three machines, whose members form
   await expectSoon(computer + blockStarting(page, 'set -a; '), well);
 });
 
-/** Compose reads the files and options of a command `up`, for which the containers are then made without Docker. */
-async function containersOf(up: string, variables: string, image: Image, name: string): Promise<ImageContainers> {
-  const compose = `${variables}\n${up.replace('docker compose', 'docker-compose')}`;
-  // Compose refuses an unknown option before it prints its help.
-  expect(await sandbox.outputOf(`${compose} --help`)).toMatch(/^Usage: +docker compose up /m);
-  const project = await sandbox.outputOf(compose.replace(/ up .*/, ' config --format json'));
-  const { services } = JSON.parse(project) as { services: Record<string, ComposeService> };
-  expect(Object.values(services).map((service) => [service.image])).toEqual(members.map(() => image.tags));
-  const containers = new ImageContainers(sandbox, image, services, name);
-  for (const id of members) await containers.create(id);
-  return containers;
-}
+const containersPage = 'docs/operating/containers.md';
+const hasDocker = ['dockerd', 'docker', 'docker-compose', 'iptables'].every(isInstalled);
+const needsDocker = 'needs dockerd, docker, docker-compose and iptables';
 
-function expectHealthy(containers: ImageContainers, ids: readonly string[]): Promise<void> {
-  return vi.waitFor(async () => {
-    for (const id of ids) await containers.check(id).outputAtEnd();
-  }, patiently);
-}
+it('containers.md runs members with Compose, whose health check tells whether each serves', async (context) => {
+  if (!hasDocker) context.skip(needsDocker);
+  await prepareEngines(sandbox);
+  const docker = await startEngine(sandbox, 'engine');
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
+  const [load = '', variables = ''] = commandsOf(blockStarting(containersPage, 'docker load'));
+  const shell = `${computer}${docker}${variables}\n`;
+  const compose = 'docker compose -f cluster-configs/compose.yaml';
+  await sandbox.outputOf(shell + load);
 
-it('containers.md runs members in the image, whose health check tells whether each serves', async (context) => {
-  if (!isInstalled('docker-compose')) context.skip('needs docker-compose');
-  const page = 'docs/operating/containers.md';
-  const [load = '', variables = ''] = commandsOf(blockStarting(page, 'docker load'));
-  const image = await unpackImage(sandbox, release.file(load.replace('docker load --input ', '')));
-  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs .`);
+  const [up = '', ...ask] = commandsOf(blockStarting(containersPage, 'docker compose'));
+  await sandbox.outputOf(shell + up);
+  await expectSoon(shell + ask.join('\n'), well);
+  await expectSoon(`${shell}${compose} ps --format '{{.Health}}'`, /^(?:healthy\n){3}$/);
+  await sandbox.outputOf(`${shell}rollcall config set kept yes`);
 
-  const [up = '', ...ask] = commandsOf(blockStarting(page, 'docker compose'));
-  const plain = await containersOf(up, variables, image, 'plain');
-  const running = members.map((id) => plain.start(id));
-  await expectHealthy(plain, members);
-  await expectSoon(computer + ask.join('\n'), well);
-  // In the image of the Dockerfile, `rollcall` is the launcher.
-  await sandbox.outputOf([launcher, ...plain.checkOf('a').slice(1)].map(quoted).join(' '));
-  await Promise.all(running.map((member) => member.interrupt('SIGTERM')));
+  const [chown = '', upWithTls = '', ...askWithTls] = commandsOf(blockStarting(containersPage, 'sudo chown'));
+  await sandbox.outputOf(`${shell}${compose} down\n${blockStarting(containersPage, 'rollcall init')}${asRoot(chown)}`);
+  await sandbox.outputOf(shell + upWithTls);
+  const operator = `${shell}${askWithTls.slice(0, -1).join('\n')}\n`;
+  await expectSoon(shell + askWithTls.join('\n'), well);
+  expect(await sandbox.outputOf(`${operator}rollcall config get kept`)).toMatch(/^yes\n?$/);
+  await sandbox.outputOf(`${operator}rollcall role enforce on`);
 
-  const [chown = '', upWithTls = '', ...askWithTls] = commandsOf(blockStarting(page, 'sudo chown'));
-  await sandbox.outputOf(computer + blockStarting(page, 'rollcall init') + asRoot(chown));
-  const secure = await containersOf(upWithTls, variables, image, 'tls');
-  const [a, b] = members.map((id) => secure.start(id));
-  await expectSoon(computer + askWithTls.join('\n'), well);
-  await sandbox.outputOf(`${computer}${askWithTls.join('\n')}\nrollcall role enforce on`);
-  await expectHealthy(secure, members);
-
+  // Docker would take three intervals to call a container unhealthy, so this runs the check itself.
+  const words = '{{join (slice .Config.Healthcheck.Test 1) " "}}';
+  const check = await sandbox.outputOf(`${shell}docker inspect --format '${words}' $(${compose} ps --quiet a)`);
+  const checkIn = (id: string) => sandbox.start(`${shell}${compose} exec -T ${id} ${check}`).exitCode();
+  await sandbox.outputOf(`${shell}${compose} stop a`);
+  await vi.waitFor(async () => expect([await checkIn('b'), await checkIn('c')]).toEqual([0, 0]), patiently);
+  await sandbox.outputOf(`${shell}${compose} stop b`);
   // The exit codes for "no quorum" and "timeout".
-  const unhealthy = [5, 7];
-  await a?.interrupt('SIGTERM');
-  await expectHealthy(secure, ['b', 'c']);
-  expect(unhealthy).toContain(await secure.check('a').exitCode());
-  await b?.interrupt('SIGTERM');
-  expect(unhealthy).toContain(await secure.check('c').exitCode());
+  expect([5, 7]).toContain(await checkIn('c'));
+  await sandbox.outputOf(`${shell}${compose} down --volumes`);
+  expect(await sandbox.outputOf(`${shell}docker volume ls --quiet`)).toBe('');
+}, 240_000);
+
+it('containers.md runs a member on each of three machines of a swarm', async (context) => {
+  if (!hasDocker) context.skip(needsDocker);
+  const help = await sandbox.outputOf('docker stack deploy --help');
+  if (!help.includes('--detach')) context.skip('needs the command docker, 26 or newer');
+  await prepareEngines(sandbox);
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
+  const load = blockStarting(containersPage, 'docker load');
+  // The addresses of cluster.md, on a bridge that exists only in the sandbox.
+  await sandbox.outputOf(`${computer}${blockStarting('docs/operating/cluster.md', 'rollcall init')}`);
+  const [manager = '', ...workers] = await Promise.all(
+    [1, 2, 3].map(async (number) => {
+      const docker = await startEngine(sandbox, `NODE-${number}`, `10.0.0.${number}`);
+      await sandbox.outputOf(docker + load);
+      return docker;
+    }),
+  );
+  // Its default networks would take the addresses of the machines.
+  await sandbox.outputOf(`${manager}docker swarm init --advertise-addr 10.0.0.1 --default-addr-pool 10.99.0.0/16`);
+  const token = await sandbox.outputOf(`${manager}docker swarm join-token --quiet worker`);
+  for (const worker of workers) await sandbox.outputOf(`${worker}docker swarm join 10.0.0.1 --token ${token}`);
+
+  await sandbox.outputOf(`${manager}${commandsOf(load)[1]}\n${blockStarting(containersPage, 'docker node update')}`);
+  await expectSoon(computer + blockStarting('docs/operating/cluster.md', 'set -a; '), well);
+  for (const [index, docker] of [manager, ...workers].entries()) {
+    const names = await sandbox.outputOf(`${docker}docker ps --format '{{.Names}}'`);
+    expect(names).toMatch(new RegExp(`^rollcall-${members[index]}_member\\S+\\n$`));
+  }
 }, 240_000);

@@ -57,6 +57,7 @@ const withRegistry = `
   await registry.stop();`;
 
 let folder: string;
+let tarball: string;
 let member: ChildProcess;
 let server: string;
 
@@ -80,7 +81,7 @@ beforeAll(async () => {
   for (const version of nodes) {
     run('npm', ['install', '--no-audit', '--no-fund', '--prefix', join(folder, version), `node@${version}`], folder);
   }
-  const tarball = run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], root).trim();
+  tarball = run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], root).trim();
   const installed = project('tarball', join(folder, tarball));
   const args = [
     join(installed, 'node_modules/rollcall/dist/cli/launcher.cjs'),
@@ -104,6 +105,12 @@ function outputOf(path: string, file: string, version: string): unknown {
   const node = join(folder, version, 'node_modules/node/bin/node');
   return JSON.parse(run(node, [file], path, { ...process.env, ROLLCALL_SERVER: server }));
 }
+
+it('`npm install --global` gives the command, which reaches a member', () => {
+  const prefix = join(folder, 'global');
+  run('npm', ['install', '--global', `./${tarball}`], folder, { ...process.env, npm_config_prefix: prefix });
+  expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is well/);
+});
 
 describe.each(['tarball', 'git'])('the package from its %s', (source) => {
   let path: string;

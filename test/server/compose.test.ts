@@ -11,7 +11,7 @@ interface Service {
   readonly volumes: string[];
   readonly ports: string[];
   readonly cap_add?: string[];
-  readonly ulimits?: Readonly<Record<string, number>>;
+  readonly ulimits?: Readonly<Record<string, string>>;
   readonly cpu_shares?: number;
 }
 
@@ -33,7 +33,7 @@ describe('cluster-configs/compose.yaml', () => {
 
   it('lets the thread that holds elections run before others by a limit, which holds for a user without rights', () => {
     for (const { ulimits, cap_add } of Object.values(compose.services)) {
-      expect([ulimits?.['nice'], cap_add]).toEqual([niceLimit, undefined]);
+      expect([ulimits?.['nice'], cap_add]).toEqual([`\${ROLLCALL_NICE_LIMIT:-${niceLimit}}`, undefined]);
     }
   });
 
