@@ -38,7 +38,12 @@ export async function recover(
 ): Promise<Recovered> {
   // On the other thread, meanwhile. If that thread is gone, `recover` says so.
   const reading = consensus.readAhead().catch(() => undefined);
-  const opened = await openState(storage, createState).finally(() => reading);
+  let opened: Opened;
+  try {
+    opened = await openState(storage, createState);
+  } finally {
+    await reading;
+  }
   const found = await consensus.recover(memberId, opened.flushed);
   const { index } = opened.flushed;
   const { baseIndex, lastIndex, membership } = found;
