@@ -28,13 +28,16 @@ const skippedFolders: ReadonlySet<string> = new Set([
   'target',
 ]);
 
+/** What `npm run release` and `rollcall init` write. Deeper folders of these names belong to the repository. */
+const skippedPaths: ReadonlySet<string> = new Set(['release', 'rollcall-cluster']);
+
 /** Paths, from the root, of all files that belong to the repository, sorted. */
 export function repositoryPaths(): string[] {
   const found: string[] = [];
   const visit = (folder: string): void => {
     for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
       const path = posix.join(folder, entry.name);
-      if (entry.isDirectory() && !skippedFolders.has(entry.name)) visit(path);
+      if (entry.isDirectory() && !skippedFolders.has(entry.name) && !skippedPaths.has(path)) visit(path);
       // In a work tree beside the clone `.git` is a file with the way to it.
       else if (entry.isFile() && path !== '.git') found.push(path);
     }
