@@ -21,7 +21,7 @@ import { causeNumbers } from '../watch/batch-encoder.ts';
 import { writeHeader } from './render-header.ts';
 
 // Answers of rollcall.v1.Registry as bytes; the numbers are those of the fields in proto/rollcall/v1/registry.proto.
-// One writer is enough: a render function writes a whole message without giving way, and `finishPooled` hands out a copy.
+// One writer is enough: a render function writes a whole message without giving way, and returns a copy.
 const writer = new WireWriter();
 const batchStatuses: Readonly<Record<BatchOutcome['status'], number>> = { registered: 1, replaced: 2, kept: 3 };
 

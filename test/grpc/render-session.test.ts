@@ -11,7 +11,7 @@ const header = { revision: 9, member: 'a', clusterId: 'c1', consistency: 'linear
 const name = { namespace: 'default', service: 'cart', id: 'i' };
 
 function shown(answer: SessionAnswer): object {
-  return sentFields(v1.SessionResponse.decode(renderSessionAnswer(answer)));
+  return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionAnswer(answer))));
 }
 
 describe('an answer of a session', () => {
