@@ -174,7 +174,7 @@ export class WireWriter {
   }
 
   /**
-   * As `finish`, but several times faster, since small messages share a block of Node's pool. Use it only for messages
+   * As `finish`, but faster, since small messages share a block of Node's pool. Use it only for messages
    * that are soon dropped: each one keeps its whole block alive.
    */
   finishPooled(): Buffer {

@@ -50,7 +50,7 @@ export class TerminalCommand {
     return this.#ended;
   }
 
-  /** Resolves with what it has printed, and rejects if it ends with another exit code. */
+  /** Resolves with the output. Rejects if the exit code is not the expected one. */
   async outputAtEnd(expected = 0): Promise<string> {
     const exitCode = await this.exitCode();
     if (exitCode !== expected) throw new Error(`\`${this.line}\` ended with ${exitCode}:\n${this.output}`);
