@@ -125,6 +125,19 @@ describe('WireWriter', () => {
     expect(() => new WireWriter(1_000).raw(new Uint8Array(1_001))).toThrow(InvariantError);
   });
 
+  it.each([0, 63, 64, 65, 127, 128])('writes %i characters of ASCII, and one more of any kind, as UTF-8', (length) => {
+    for (const text of ['\x7f', '\x80', 'é'].flatMap((last) => ['x'.repeat(length), 'x'.repeat(length) + last])) {
+      const asBytes = new WireWriter().byte(7).sized(Buffer.from(text)).finish();
+      expect(new WireWriter().byte(7).sizedString(text).finish()).toEqual(asBytes);
+    }
+  });
+
+  it('leaves a pooled message unchanged when it writes the next', () => {
+    const writer = new WireWriter();
+    const messages = ['first', 'other'].map((text) => writer.raw(Buffer.from(text)).finishPooled());
+    expect(messages.map(String)).toEqual(['first', 'other']);
+  });
+
   it('keeps text exact and refuses lone surrogates', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
