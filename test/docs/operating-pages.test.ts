@@ -39,7 +39,7 @@ followPages(standalone, {
   'docker load': release,
   'docker compose': release,
   'sudo chown -R 1000:1000': release,
-  'docker node update': 'compose-files.test.ts takes it as far as it goes without a swarm',
+  'docker node update': release,
   'for name in rollcall-a': kubernetes,
   'kubectl apply': kubernetes,
   '- targets:': 'is no command; test/docs/kubernetes.test.ts compares the names',

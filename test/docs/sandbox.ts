@@ -57,16 +57,10 @@ export class Sandbox {
       mount -t proc none ${root}/proc
       mount -t tmpfs none ${root}/run
       mkdir -p ${root}${shared}
-      mount --bind -o ro ${shared} ${root}${shared}`);
-    await this.addDevices(root);
-    return root;
-  }
-
-  async addDevices(root: string): Promise<void> {
-    await this.outputOf(`
-      mkdir -p ${root}/dev
+      mount --bind -o ro ${shared} ${root}${shared}
       mount -t tmpfs -o mode=755 none ${root}/dev
       cp -a /dev/null /dev/urandom ${root}/dev/`);
+    return root;
   }
 
   /** @param root Of a machine. Without one, the script must write only below `directory`. */
