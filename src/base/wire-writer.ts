@@ -174,8 +174,8 @@ export class WireWriter {
   }
 
   /**
-   * As `finish`, but faster, since small messages share a block of Node's pool. Use it only for messages
-   * that are soon dropped: each one keeps its whole block alive.
+   * As `finish`, but faster, since small messages share a block of Node's pool. Use it only for messages that are soon
+   * dropped: each one keeps its whole block alive.
    */
   finishPooled(): Buffer {
     const copy = Buffer.allocUnsafe(this.#length);

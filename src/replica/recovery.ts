@@ -36,7 +36,7 @@ export async function recover(
   consensus: ConsensusPort,
   createState: () => Registry,
 ): Promise<Recovered> {
-  // On the other thread, meanwhile. If that thread is gone, `recover` says so.
+  // The other thread reads the log meanwhile. If that thread has ended, `consensus.recover` reports it.
   const reading = consensus.readAhead().catch(() => undefined);
   let opened: Opened;
   try {

@@ -222,7 +222,7 @@ export class LeaseService implements Duty {
     return leadership.deadlines.touch(leaseId, nowTick);
   }
 
-  /** Whether these renewals are confirmed with the next heartbeat. Otherwise their round takes all that wait along. */
+  /** True: these renewals wait for the next heartbeat. False: they start a round, which also confirms the others. */
   #mayWait(leadership: Leadership, leaseIds: readonly number[]): boolean {
     this.#patientRenewals += leaseIds.length;
     const areFew = this.#patientRenewals < leaseBounds.patientRenewalsMax;
