@@ -37,6 +37,8 @@ export class Progress {
   #snapshotHasFailed = false;
   #heardTick: number;
   #roundAcked = 0;
+  /** Its answer was among those that confirmed a read round, and no heartbeat went to all peers since. */
+  hasConfirmed = false;
 
   constructor(limits: ProgressLimits, next: number, tick: number) {
     assert(next >= 1, () => `next index is ${next}`);
@@ -197,6 +199,7 @@ export class Progress {
     this.#next = next;
     this.#sentCommit = 0;
     this.#roundAcked = 0;
+    this.hasConfirmed = false;
     this.#snapshotHasFailed = false;
     this.#emptyDue = true;
   }

@@ -1,6 +1,6 @@
 import type { CoreState } from './core-state.ts';
 import { contextsPerMessageMax } from './read-forwards.ts';
-import { sendHeartbeats } from './replication.ts';
+import { sendHeartbeat } from './replication.ts';
 import type { MemberId, ReadContext, ReadIndexReply, ReadIndexRequest } from './types.ts';
 
 /** A read of this member. Without a leader, or with too many reads waiting, it is void at once. */
@@ -14,11 +14,21 @@ export function requestRead(core: CoreState, context: ReadContext): void {
 }
 
 /** Leader: a peer asks for the read index. What there is no room for is void; what is pending already is a repeat. */
-export function takeReadRequest(core: CoreState, request: ReadIndexRequest): void {
+export function takeReadRequest(core: CoreState, { from, contexts }: ReadIndexRequest): void {
+  // A request proves what an answer to a heartbeat proves: its sender was in this term after the reads had arrived.
+  const isConfirmed = core.ownTermCommitted && isQuorumWith(core, [from]);
+  if (isConfirmed && contexts.some(({ patient }) => patient !== true)) {
+    replyTo(core, contexts, core.log.commit);
+    return;
+  }
   voidReads(
     core,
-    request.contexts.filter((context) => core.rounds.add(context) === 'full'),
+    contexts.filter((context) => core.rounds.add(context) === 'full'),
   );
+}
+
+function isQuorumWith(core: CoreState, peers: readonly MemberId[]): boolean {
+  return core.quorum.agreed((voter) => Number(voter === core.id || peers.includes(voter))) === 1;
 }
 
 /** Follower: the leader has answered reads of this member. What is not waited for is a late or repeated answer. */
@@ -37,15 +47,27 @@ export function canStartReadRound(core: CoreState): boolean {
   return core.ownTermCommitted && core.rounds.canStart;
 }
 
-/** Leader: puts all waiting reads into a new round and sends its heartbeats. */
+/**
+ * Leader: puts all waiting reads into a new round. It asks only the peers that confirmed the last one. It asks all if
+ * these have not answered yet, or if a heartbeat was due since: another peer may be quicker now.
+ */
 export function startReadRound(core: CoreState): void {
-  if (canStartReadRound(core)) beat(core);
+  if (!canStartReadRound(core)) return;
+  const quickest = core.peers.filter((peer) => core.progress.get(peer)?.hasConfirmed === true);
+  if (quickest.length === 0 || core.rounds.underWay > 0 || !isQuorumWith(core, quickest)) return beat(core);
+  core.rounds.start(core.log.commit);
+  for (const peer of quickest) sendHeartbeat(core, peer);
+  confirmReadRounds(core);
 }
 
 /** Leader: the heartbeats that are due. What waits for a round goes with them. */
 export function beat(core: CoreState): void {
   if (core.ownTermCommitted && core.rounds.canJoin) core.rounds.start(core.log.commit);
-  sendHeartbeats(core);
+  core.heartbeatElapsedTicks = 0;
+  for (const [peer, progress] of core.progress) {
+    progress.hasConfirmed = false;
+    sendHeartbeat(core, peer);
+  }
   // A single voter is its own quorum.
   confirmReadRounds(core);
 }
@@ -57,6 +79,8 @@ export function confirmReadRounds(core: CoreState): void {
     return voter === core.id ? core.rounds.newest : (core.progress.get(voter)?.roundAcked ?? 0);
   });
   const confirmed = core.rounds.confirm(answered);
+  if (confirmed.length === 0) return;
+  for (const progress of core.progress.values()) progress.hasConfirmed = progress.roundAcked >= answered;
   const byIndex = new Map<number, ReadContext[]>();
   for (const { context, index } of confirmed) {
     if (context.member === core.id) core.confirmedReads.push({ context, index });

@@ -3,14 +3,11 @@ import type { CoreState } from './core-state.ts';
 import type { Progress } from './progress.ts';
 import type { Entry, MemberId } from './types.ts';
 
-/** Leader: tells every peer that it lives, how far is committed and which read round is the newest. */
-export function sendHeartbeats(core: CoreState): void {
-  core.heartbeatElapsedTicks = 0;
-  for (const [peer, progress] of core.progress) {
-    // No more than what the follower surely holds: what lies above may differ from this log.
-    const commit = Math.min(progress.match, core.log.commit);
-    core.send({ kind: 'heartbeat', to: peer, term: core.term, commit, round: core.rounds.newest });
-  }
+/** Leader: tells a peer that it lives, how far is committed and which read round is the newest. */
+export function sendHeartbeat(core: CoreState, peer: MemberId): void {
+  // No more than what the follower surely holds: what lies above may differ from this log.
+  const commit = Math.min(must(core.progress.get(peer), 'progress of a peer').match, core.log.commit);
+  core.send({ kind: 'heartbeat', to: peer, term: core.term, commit, round: core.rounds.newest });
 }
 
 /** Leader: whether sendAppends would send anything. */

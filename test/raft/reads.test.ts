@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { RaftCore } from '../../src/raft/raft-core.ts';
 import type { ReadContext } from '../../src/raft/types.ts';
+import { recordOf } from '../kit/twins/memberships.ts';
 import { Network } from './network.ts';
-import { coreWith, drain, fromB, fromC, servingLeader } from './single.ts';
+import { ackFromB, coreWith, drain, fromB, fromC, leaderOfFive, makeLeader, servingLeader } from './single.ts';
 
 const read = (counter: number, member = 'a', boot = 1): ReadContext => ({ member, boot, counter });
 const heartbeat = { kind: 'heartbeat', commit: 0, round: 0 } as const;
@@ -17,7 +18,7 @@ function follower(config: Parameters<typeof coreWith>[2] = {}): RaftCore {
 
 describe('reads on a leader', () => {
   it('gives up reads beyond its bound at once, own ones and those of peers', () => {
-    const core = servingLeader({ pendingReadsMax: 2 });
+    const core = leaderOfFive({ pendingReadsMax: 2 });
     core.readIndex(read(1));
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b'), read(2, 'b')] });
     core.readIndex(read(2));
@@ -30,12 +31,14 @@ describe('reads on a leader', () => {
   });
 
   it('answers a request that the network repeats only once while it is pending', () => {
-    const core = servingLeader();
+    const core = leaderOfFive();
     const request = { kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] } as const;
     core.step(request);
     core.step(request);
     drain(core);
     core.step({ kind: 'heartbeat-reply', ...fromB, term: 1, round: 1 });
+    expect(drain(core)).toEqual([]);
+    core.step({ kind: 'heartbeat-reply', ...fromC, term: 1, round: 1 });
     expect(drain(core)).toMatchObject([{ kind: 'read-index-reply', contexts: [read(1, 'b')], index: 1 }]);
   });
 
@@ -105,7 +108,7 @@ describe('reads on a leader', () => {
   });
 
   it('gives up all reads when it steps down, and tells the peers that asked', () => {
-    const core = servingLeader();
+    const core = leaderOfFive();
     core.readIndex(read(1));
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] });
     drain(core);
@@ -123,6 +126,107 @@ describe('reads on a leader', () => {
     expect(() => core.readIndex(read(1, 'b'))).toThrow('read b/1/1');
     expect(() => core.readIndex(read(1, 'a', 2))).toThrow('read a/2/1');
     expect(() => core.readIndex(read(-1))).toThrow('counter');
+  });
+});
+
+describe('the request of a peer', () => {
+  const request = { kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] } as const;
+
+  it('is answered without a round where the peer and the leader are a quorum', () => {
+    const core = servingLeader();
+    core.step(request);
+    expect(drain(core)).toMatchObject([{ kind: 'read-index-reply', to: 'b', index: 1, contexts: [read(1, 'b')] }]);
+  });
+
+  it('confirms no other read', () => {
+    const core = servingLeader();
+    core.readIndex(read(1));
+    drain(core);
+    core.step(request);
+    expect(core.ready().confirmedReads).toEqual([]);
+  });
+
+  it('waits for a round until an entry of this term is committed', () => {
+    const core = coreWith();
+    makeLeader(core);
+    drain(core);
+    core.step(request);
+    expect(drain(core)).toEqual([]);
+    core.step(ackFromB(1, 1));
+    expect(drain(core).filter(({ kind }) => kind === 'heartbeat')).toHaveLength(2);
+  });
+
+  it('waits for a round if it comes from a learner', () => {
+    const core = servingLeader();
+    core.proposeMembershipChange([{ kind: 'add-learner', member: recordOf('d'), autoPromote: false }], {
+      force: false,
+    });
+    drain(core);
+    core.step({ ...request, from: 'd', contexts: [read(1, 'd')] });
+    expect(drain(core).filter(({ kind }) => kind === 'read-index-reply')).toEqual([]);
+    core.step({ kind: 'heartbeat-reply', ...fromC, term: 1, round: 1 });
+    expect(drain(core)).toContainEqual(expect.objectContaining({ kind: 'read-index-reply', to: 'd', index: 1 }));
+  });
+});
+
+describe('a further round', () => {
+  let counter = 0;
+  /** Starts a round, and returns the peers that it asks. */
+  function askedBy(core: RaftCore): string[] {
+    core.readIndex(read(++counter));
+    return drain(core).flatMap(({ kind, to }) => (kind === 'heartbeat' ? [to] : []));
+  }
+  function answer(core: RaftCore, round: number, ...peers: readonly string[]): void {
+    for (const from of peers) core.step({ kind: 'heartbeat-reply', ...fromB, from, term: 1, round });
+  }
+  /** c has confirmed round 1, and b has answered later. */
+  function afterOneRound(): RaftCore {
+    const core = servingLeader({ heartbeatTicks: 2 });
+    expect(askedBy(core)).toEqual(['b', 'c']);
+    answer(core, 1, 'c', 'b');
+    return core;
+  }
+
+  it('asks only the peers that confirmed the last one', () => {
+    expect(askedBy(afterOneRound())).toEqual(['c']);
+    const five = leaderOfFive();
+    askedBy(five);
+    answer(five, 1, 'e', 'c', 'b');
+    expect(askedBy(five)).toEqual(['c', 'e']);
+  });
+
+  it('asks all while one is under way', () => {
+    const core = afterOneRound();
+    askedBy(core);
+    expect(askedBy(core)).toEqual(['b', 'c']);
+  });
+
+  it('is confirmed by the next heartbeat if its peer is silent, and then another peer is asked', () => {
+    const core = afterOneRound();
+    core.tick();
+    askedBy(core);
+    core.tick();
+    expect(drain(core)).toMatchObject([
+      { kind: 'heartbeat', to: 'b', round: 2 },
+      { kind: 'heartbeat', to: 'c', round: 2 },
+    ]);
+    answer(core, 2, 'b');
+    expect(core.ready().confirmedReads).toHaveLength(1);
+    expect(askedBy(core)).toEqual(['b']);
+  });
+
+  it('asks all after a heartbeat, to find the quickest again', () => {
+    const core = afterOneRound();
+    core.tick();
+    core.tick();
+    drain(core);
+    expect(askedBy(core)).toEqual(['b', 'c']);
+  });
+
+  it('asks all once such a peer has started anew', () => {
+    const core = afterOneRound();
+    core.reportStart('c', 2);
+    expect(askedBy(core)).toEqual(['b', 'c']);
   });
 });
 

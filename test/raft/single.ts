@@ -68,6 +68,19 @@ export function makeLeader(core: RaftCore): void {
   if (core.role !== 'leader') throw new Error(`a is ${core.role}`);
 }
 
+/** As `servingLeader`, of five voters: with one peer it is no quorum. */
+export function leaderOfFive(config: Partial<RaftConfig> = {}): RaftCore {
+  const core = coreWith([], {}, { ...config, voters: ['a', 'b', 'c', 'd', 'e'] });
+  while (core.role === 'follower') core.tick();
+  const vote = { kind: 'vote-reply', ...fromB, term: 1, granted: true } as const;
+  for (const message of [{ ...vote, preVote: true }, { ...vote, preVote: false }, ackFromB(1, 1)]) {
+    drain(core);
+    for (const from of ['b', 'c']) core.step({ ...message, from });
+  }
+  drain(core);
+  return core;
+}
+
 /** An accepted acknowledgement of b. */
 export function ackFromB(term: number, matchIndex: number): Message {
   return {

@@ -17,6 +17,7 @@ import {
   entriesOf,
   fromB,
   fromC,
+  leaderOfFive,
   makeLeader,
   servingLeader,
 } from './single.ts';
@@ -112,11 +113,11 @@ describe('a member whose term rises', () => {
 
 describe('a leader', () => {
   it('answers all reads that a peer asked for together in one message', () => {
-    const core = servingLeader();
+    const core = leaderOfFive();
     const contexts = [contextOf('b', 0), contextOf('b', 1), contextOf('b', 2)];
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts });
     drain(core);
-    core.step({ kind: 'heartbeat-reply', ...fromC, term: 1, round: 1 });
+    for (const peer of [fromB, fromC]) core.step({ kind: 'heartbeat-reply', ...peer, term: 1, round: 1 });
     const answers = drain(core).filter(({ kind }) => kind === 'read-index-reply');
     expect(answers).toMatchObject([{ to: 'b', index: 1, contexts }]);
   });

@@ -330,6 +330,21 @@ const reads: readonly Situation[] = [
     budget: { ...readBudget, reads: 2, campaigns: 0, doubts: 0, crashes: 0, beats: 2, repeats: 2 },
   },
   {
+    name: 'read-in-a-minority',
+    about: 'A deposed leader of five voters still has one follower, which reads after the others have committed.',
+    members: 5,
+    script(script) {
+      script.elect('a', 'b', 'c');
+      script.settle();
+      script.doubt('c', 'd', 'e');
+      script.campaign('c');
+      script.settleAmong('c', 'd', 'e');
+      script.lose();
+      script.read('b');
+    },
+    budget: { ...readBudget, proposals: 0, campaigns: 0, doubts: 0, crashes: 0 },
+  },
+  {
     name: 'read-at-a-new-leader',
     about: 'A follower has sent a read to a leader whose own entry is not committed, though an older one is.',
     members: 3,
