@@ -21,7 +21,8 @@ const help = `Usage: npm run bench -- [options]    (after npm run build; needs L
   --rows A,B      only these: ${groups.join(', ')}
   --million       also memory and a restart after SIGTERM with a million instances, in one round
   --rounds N      rounds of each store (default 5)
-  --seconds N     measured time of a rate, after as long a warm-up (default 3)
+  --seconds N     measured time of a rate, after as long a warm-up (default 3);
+                  a member's first row has three times that warm-up
   --instances N   in the cluster for memory and restart (default 200000)
   --executable F  members run this file in place of dist/
   --config LINE   a setting of Rollcall's members, such as 'consensusThread: false' or

@@ -52,7 +52,8 @@ export class BenchRound {
   readonly #options: RoundOptions;
   readonly #ids: readonly string[];
   #instances = 0;
-  #isWarm = false;
+  /** Members that have answered calls. */
+  readonly #warm = new Set<string>();
 
   constructor(cluster: MeasuredCluster, options: RoundOptions) {
     this.#cluster = cluster;
@@ -67,10 +68,10 @@ export class BenchRound {
 
   async rate({ title, kind, connections, lanes, at }: RateRow): Promise<void> {
     const { program, measuredMs } = this.#options;
-    // The first row also waits while Node compiles the code that all calls share.
-    const warmMs = this.#isWarm ? measuredMs : 3 * measuredMs;
-    this.#isWarm = true;
     const ids = (await this.#leaderFirst()).slice(0, at === 'the leader' ? 1 : undefined);
+    // The first row of a member also waits while Node compiles the code that all calls share.
+    const warmMs = ids.every((id) => this.#warm.has(id)) ? measuredMs : 3 * measuredMs;
+    for (const id of ids) this.#warm.add(id);
     const job = { ...this.#target(ids), kind, connections, lanes, warmMs, measuredMs };
     const result = await runJob(program, job, () => this.#total(this.#ids, 'cpuMs'));
     this.#report(`${title}, ${figure(connections)}x${lanes} at ${at}`, {
