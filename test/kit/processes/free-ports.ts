@@ -5,6 +5,13 @@ import { createServer, type Server } from 'node:net';
 /** Below those that systems give to outgoing connections: one that is free now stays so while nobody listens there. */
 const portLeast = 15_000;
 const portBelow = 32_000;
+/**
+ * Each worker of vitest has its own share of them. Another one could otherwise take a port before its member listens
+ * there, or while that member restarts.
+ */
+const shares = 8;
+const shareSize = Math.floor((portBelow - portLeast) / shares);
+const ownLeast = portLeast + (Number(process.env['VITEST_POOL_ID'] ?? 0) % shares) * shareSize;
 
 async function listenerAt(port: number): Promise<Server | undefined> {
   const server = createServer().listen(port, '127.0.0.1');
@@ -19,7 +26,7 @@ async function listenerAt(port: number): Promise<Server | undefined> {
 
 async function listener(): Promise<{ readonly port: number; readonly server: Server }> {
   for (;;) {
-    const port = randomInt(portLeast, portBelow);
+    const port = randomInt(ownLeast, ownLeast + shareSize);
     const server = await listenerAt(port);
     if (server !== undefined) return { port, server };
   }

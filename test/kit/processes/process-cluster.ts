@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isConverged, type Status, StatusAsker } from './cluster-status.ts';
 import { freePorts } from './free-ports.ts';
@@ -180,7 +180,7 @@ export class ProcessCluster {
 
   /** Resolves with the leader's id once every running member knows the same one, and that one runs. */
   leader(timeoutMs: number): Promise<string> {
-    return waitFor('a leader that all running members know', timeoutMs, async () =>
+    return this.#waitFor('a leader that all running members know', timeoutMs, async () =>
       this.#leaderOf(await this.statuses()),
     );
   }
@@ -191,7 +191,7 @@ export class ProcessCluster {
    */
   whole(timeoutMs: number): Promise<Status> {
     let committed: number | undefined;
-    return waitFor('all running members to be caught up', timeoutMs, async () => {
+    return this.#waitFor('all running members to be caught up', timeoutMs, async () => {
       const statuses = await this.statuses();
       const leader = statuses.get(this.#leaderOf(statuses) ?? '');
       if (leader === undefined) return undefined;
@@ -235,6 +235,17 @@ export class ProcessCluster {
         this.#processes.delete(id);
       }),
     );
+  }
+
+  /** Its error ends with the last line of each log: the logs are gone when somebody reads the report. */
+  async #waitFor<T>(what: string, timeoutMs: number, look: () => Promise<T | undefined>): Promise<T> {
+    try {
+      return await waitFor(what, timeoutMs, look);
+    } catch (error) {
+      const started = this.members.filter(({ id }) => existsSync(this.logFileOf(id)));
+      const lines = started.map(({ id }) => `\n${id}${this.isRunning(id) ? '' : ' (ended)'}: ${this.logTail(id, 1)}`);
+      throw error instanceof WaitedInVain ? new WaitedInVain(error.message + lines.join('')) : error;
+    }
   }
 
   /** Whom all running members name; undefined where one is silent, or they differ. */

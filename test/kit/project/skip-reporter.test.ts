@@ -49,6 +49,11 @@ describe('SkipReporter', () => {
     expect(status).toBe(1);
   });
 
+  it('names the failure that kept a test from running', () => {
+    const test = "beforeAll(() => { throw new Error('no leader'); }); describe('a', () => it('b', () => {}));";
+    expect(run(test, '').stderr).toContain('a > b: its suite failed: no leader');
+  });
+
   it('says nothing when all tests ran', () => {
     const { status, stderr } = run("it('runs', () => expect(1).toBe(1));", 'true');
     expect(stderr).not.toMatch(/SKIPPED/);

@@ -1,4 +1,4 @@
-import type { Reporter, TestCase, TestModule } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node';
 
 type Skipped = { readonly name: string; readonly reason: string };
 
@@ -32,5 +32,12 @@ function reasonOf(test: TestCase): string {
   const result = test.result();
   const note = result.state === 'skipped' ? result.note : undefined;
   if (note !== undefined && note !== '') return note;
-  return test.options.mode === 'todo' ? 'not written yet' : 'no reason given';
+  return test.options.mode === 'todo' ? 'not written yet' : (failureOf(test.parent) ?? 'no reason given');
+}
+
+/** vitest skips the tests whose `beforeAll` has failed. Its own report may lie far above the end of a log. */
+function failureOf(suite: TestSuite | TestModule): string | undefined {
+  const [error] = suite.errors();
+  if (error !== undefined) return `its suite failed: ${error.message.slice(0, 1_000)}`;
+  return suite.type === 'module' ? undefined : failureOf(suite.parent);
 }
