@@ -107,10 +107,17 @@ const out = resolve(root, values.out);
 const work = mkdtempSync(join(tmpdir(), 'rollcall-release-'));
 process.once('exit', () => rmSync(work, { recursive: true, force: true }));
 
-/** Builds dist/ with the Node.js of the executables, and returns its folder. */
+/** Builds dist/ with the Node.js of the executables, and returns its folder. The former dist/ returns at the end. */
 function buildWithNode(architecture: Architecture): string {
   const folder = unpackNode(architecture, work, values.node);
-  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  const [dist, kept] = [join(root, 'dist'), join(work, 'dist')];
+  const move = (from: string, to: string): void => {
+    rmSync(to, { recursive: true, force: true });
+    if (existsSync(from)) cpSync(from, to, { recursive: true, preserveTimestamps: true });
+    rmSync(from, { recursive: true, force: true });
+  };
+  move(dist, kept);
+  process.prependOnceListener('exit', () => move(kept, dist));
   run('env', [`NODE_OPTIONS=${v8Flag}`, join(folder, 'bin/node'), '--import', 'tsx', 'scripts/build.ts']);
   mkdirSync(out, { recursive: true });
   return folder;
@@ -158,7 +165,4 @@ if (values['only-executable']) {
   const node = join(buildWithNode(own), 'bin/node');
   await makeExecutable({ out: join(out, 'rollcall'), architecture: own, node, maker: node });
 } else await release(own);
-// The cached code is that of the executable now.
-rmSync(join(root, 'dist'), { recursive: true });
-run('npm', ['run', 'build']);
 for (const name of readdirSync(out)) process.stdout.write(`${join(values.out, name)}\n`);
