@@ -15,7 +15,7 @@ const slow = [
   'test/server/{bad-input,flipped-bits,peer-names,recover,rejoin,rolling-upgrade,rotation,tls}.test.ts',
   'test/client/session-cluster.test.ts',
   'test/cli/rolling-restart.test.ts',
-  'test/docs/{kubernetes,release,spring}-pages.test.ts',
+  'test/docs/{release,spring}-pages.test.ts',
   'test/gateway/{foreign,http}-clients.test.ts',
   'test/sync/real-servers.test.ts',
   'test/transport/tls.test.ts',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { memberConfigOf } from '../../src/server/config.ts';
 import { readText, root } from '../kit/project/project.ts';
+import { isInstalled } from './terminal.ts';
 
 interface Project {
   readonly services: Readonly<
@@ -12,7 +13,7 @@ interface Project {
       {
         readonly hostname?: string;
         readonly healthcheck: { readonly test: readonly string[] };
-        readonly environment?: readonly string[];
+        readonly environment?: Readonly<Record<string, string>>;
         readonly volumes: readonly { readonly type: string; readonly source?: string; readonly target: string }[];
       }
     >
@@ -24,17 +25,17 @@ const members = ['a', 'b', 'c'];
 
 /** What Docker Compose makes of these files together. */
 function composeOf(...files: readonly string[]): Project {
-  const args = ['-no-path-resolution', '-format', 'json', ...files];
-  const { stdout, stderr, status } = spawnSync('compose-spec', args, { cwd: folder, encoding: 'utf8' });
+  const args = [...files.flatMap((file) => ['--file', file]), 'config', '--no-path-resolution', '--format', 'json'];
+  const { stdout, stderr, status } = spawnSync('docker-compose', args, { cwd: folder, encoding: 'utf8' });
   expect([status, stderr]).toEqual([0, '']);
   return JSON.parse(stdout) as Project;
 }
 
-const hasComposeSpec = spawnSync('compose-spec', ['-h']).error === undefined;
-const needsComposeSpec = 'needs compose-spec, of github.com/compose-spec/compose-go/v2/cmd';
+const hasCompose = isInstalled('docker-compose');
+const needsCompose = 'needs docker-compose';
 
 it('Docker Compose gives each member its volume and its configuration', (context) => {
-  if (!hasComposeSpec) context.skip(needsComposeSpec);
+  if (!hasCompose) context.skip(needsCompose);
   const { services } = composeOf('compose.yaml');
   expect(Object.keys(services)).toEqual(members);
   for (const [id, { volumes }] of Object.entries(services)) {
@@ -47,7 +48,7 @@ it('Docker Compose gives each member its volume and its configuration', (context
 
 // release-pages.test.ts runs the check in the image of a release.
 it('the health check needs no shell, and no program but the one that the image of the Dockerfile starts', (context) => {
-  if (!hasComposeSpec) context.skip(needsComposeSpec);
+  if (!hasCompose) context.skip(needsCompose);
   const [, program] = /^ENTRYPOINT \["(\w+)"\]$/m.exec(readText('Dockerfile')) ?? [];
   const checks = Object.values(composeOf('compose.yaml').services).map(({ healthcheck }) => healthcheck.test);
   expect(checks.map((check) => check.slice(0, 2))).toEqual(members.map(() => ['CMD', program]));
@@ -58,7 +59,7 @@ describe('compose-tls.yaml', () => {
   const configOf = (id: string) => memberConfigOf(text, '/etc/rollcall/member.yaml', '/', { HOSTNAME: id });
 
   it('gives each member its own certificate, and the data that it had without TLS', (context) => {
-    if (!hasComposeSpec) context.skip(needsComposeSpec);
+    if (!hasCompose) context.skip(needsCompose);
     const { services } = composeOf('compose.yaml', 'compose-tls.yaml');
     expect(Object.keys(services)).toEqual(members);
     for (const [id, { hostname, volumes, environment }] of Object.entries(services)) {
@@ -69,9 +70,7 @@ describe('compose-tls.yaml', () => {
         ['./containers/tls.yaml', '/etc/rollcall/member.yaml'],
         [`../rollcall-cluster/${id}`, '/etc/rollcall/tls'],
       ]);
-      expect(environment).toEqual(
-        expect.arrayContaining([`ROLLCALL_CERTIFICATE=${tls?.certificate}`, `ROLLCALL_KEY=${tls?.key}`]),
-      );
+      expect(environment).toMatchObject({ ROLLCALL_CERTIFICATE: tls?.certificate, ROLLCALL_KEY: tls?.key });
     }
   });
 

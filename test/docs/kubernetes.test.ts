@@ -1,8 +1,4 @@
-// The objects of cluster-configs/kubernetes.yaml fit the schemas of Kubernetes, one another, and the members.
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+// The objects of cluster-configs/kubernetes.yaml fit one another, and the members. release-pages.test.ts runs them.
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { must } from '../../src/base/assert.ts';
@@ -70,20 +66,6 @@ const sets = ofKind('StatefulSet').map(({ metadata, spec }) => {
 });
 
 const isIn = (part: Labels, all: Labels): boolean => Object.entries(part).every(([key, value]) => all[key] === value);
-
-it('the schemas of Kubernetes allow each object, and know each key', (context) => {
-  if (spawnSync('kubernetes-validate', ['--version']).status !== 0) context.skip('needs kubernetes-validate, of PyPI');
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-kubernetes-'));
-  try {
-    const file = join(directory, 'objects.yaml');
-    writeFileSync(file, objects.map((object) => JSON.stringify(object)).join('\n---\n'));
-    const { stdout, stderr, status } = spawnSync('kubernetes-validate', ['--strict', file], { encoding: 'utf8' });
-    const output = stdout + stderr;
-    expect([status, output.match(/ passed for resource /g)?.length, output]).toEqual([0, objects.length, output]);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
-});
 
 it('Prometheus asks each member by its name, which stays if its pod is gone', () => {
   const targets = readText('docs/operating/kubernetes.md').match(/[\w.-]+:7402/g);

@@ -3,21 +3,15 @@ import { expect, it } from 'vitest';
 import { readText, repositoryPaths } from '../kit/project/project.ts';
 import { blocksOf } from './page-blocks.ts';
 
-const node = 'needs a node that runs pods; kubernetes-pages.test.ts runs it against pods that never start';
-const release = 'fetches Node.js and replaces dist/; release-pages.test.ts makes the files with the same functions';
+const release = 'needs tools for arm64; release-pages.test.ts makes the files for x64 with the same functions';
 const minutes = 'takes minutes; .ci/run runs it with other options';
 
 /** By page: how a command begins, and why it is left out. */
 const commands: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'README.md': { 'npm run chaos': minutes },
-  'docs/install.md': { 'npm run release': release },
   'docs/releases.md': { 'npm version': 'changes the repository', 'npm run release': release },
   'docs/CHAOS.md': { 'npm run chaos': minutes },
   'docs/SIMULATION.md': { 'npm run simulate': minutes },
-  'docs/operating/cluster.md': {
-    'systemctl enable --now': 'needs a running systemd; release-pages.test.ts enables the unit and runs its command',
-  },
-  'docs/operating/kubernetes.md': { 'kubectl exec': node, 'kubectl wait --for=condition=Ready': node },
 };
 
 /** Pages for contributors, whose commands take minutes. */

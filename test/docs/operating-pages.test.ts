@@ -29,7 +29,7 @@ const followedElsewhere = pathOf('membership');
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
-const kubernetes = 'kubernetes-pages.test.ts follows it with an API server';
+const kubernetes = 'release-pages.test.ts follows it on three nodes';
 
 followPages(standalone, {
   [installs]: release,

@@ -1,27 +1,31 @@
-// Follows the pages that install the files of a release. It makes these files with the Node.js of this test, and runs
-// the commands as root in a sandbox.
-import { chmodSync, cpSync } from 'node:fs';
+// Follows the pages that install the files of a release. It makes these files from a copy of the sources, and runs the
+// commands as root in a sandbox.
+import { execFile } from 'node:child_process';
+import { chmodSync, cpSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { makeArchive, makeDebianPackage, makeImage } from '../../scripts/release/archives.ts';
-import { canHoldProgram, makeExecutable } from '../../scripts/release/executable.ts';
 import { must } from '../../src/base/assert.ts';
 import { Scratch } from '../cli/rollcall-process.ts';
-import { readText, root } from '../kit/project/project.ts';
-import { prepareEngines, startEngine } from './docker-engine.ts';
-import { blockStarting, commandsOf } from './page-blocks.ts';
+import { readText, repositoryPaths, root } from '../kit/project/project.ts';
+import { startEngine } from './docker-engine.ts';
+import { addNode, hasKubernetes, needsKubernetes, startKubernetes } from './kubernetes-cluster.ts';
+import { blocksOf, blockStarting, commandsOf } from './page-blocks.ts';
 import { quoted, Sandbox } from './sandbox.ts';
+import { boot } from './systemd-machine.ts';
 import { isInstalled } from './terminal.ts';
 
 const members = ['a', 'b', 'c'];
 const patiently = { timeout: 60_000, interval: 300 };
 const well = /^The cluster is well: [abc] leads, all 3 members answer\n/;
 
-const isPossible =
-  process.arch === 'x64' && isInstalled('apt') && canHoldProgram(process.execPath) && Sandbox.isPossible();
+const isPossible = process.arch === 'x64' && isInstalled('apt') && Sandbox.isPossible();
 /** The tests run as root already. */
 const asRoot = (script: string): string => script.replaceAll('sudo ', '');
 
+// The pages name a release, while package.json has a version between two.
+const version = must(/rollcall-([\d.]+)-linux/.exec(readText('docs/install.md'))?.[1], 'a version in install.md');
 const release = new Scratch();
 /** Begins a script on the operator's own computer, which has the executable. */
 const computer = `PATH=${release.path}:$PATH\n`;
@@ -29,12 +33,16 @@ let sandbox: Sandbox;
 
 beforeAll(async () => {
   if (!isPossible) return;
-  const [executable, documents, node] = [release.file('rollcall'), release.file('documents'), process.execPath];
-  await makeExecutable({ out: executable, architecture: 'x64', node, maker: node });
+  const [executable, documents, sources] = [release.file('rollcall'), release.file('documents'), release.file('clone')];
+  for (const path of repositoryPaths()) cpSync(join(root, path), join(sources, path));
+  // This stands for `npm ci`.
+  symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
+  const build = /`(\S+)`, on Linux \| `npm ci && (.+)`/.exec(readText('docs/install.md'));
+  const [, made = '', command = ''] = must(build, 'the command that makes the file in install.md');
+  await promisify(execFile)('sh', ['-c', command], { cwd: sources });
+  renameSync(join(sources, made), executable);
   cpSync(join(root, 'cluster-configs'), join(documents, 'cluster-configs'), { recursive: true });
   chmodSync(release.path, 0o755);
-  // The pages name a release, while package.json has a version between two.
-  const version = must(/rollcall-([\d.]+)-linux/.exec(readText('docs/install.md'))?.[1], 'a version in install.md');
   const given = { version, executable, documents, homepage: 'https://code.example/rollcall' };
   // The usual levels would take three times as long.
   vi.stubEnv('GZIP', '-1');
@@ -43,21 +51,14 @@ beforeAll(async () => {
     make({ ...given, architecture: 'x64', out: release.path, work: release.path });
   }
   vi.unstubAllEnvs();
-}, 240_000);
+}, 420_000);
 afterAll(() => release.remove());
 
 beforeEach(async (context) => {
-  if (!isPossible) context.skip('needs root on Debian for x64, unshare, ip, overlayfs, and a Node.js of nodejs.org');
+  if (!isPossible) context.skip('needs root on Debian for x64, unshare, ip, and overlayfs');
   sandbox = await Sandbox.open();
   return () => sandbox.close();
 });
-
-/** A machine with the downloaded files in its root folder, where commands begin. */
-async function machineWith(name: string, files: string): Promise<string> {
-  const machine = await sandbox.addMachine(name, release.path);
-  await sandbox.outputOf(`ln -s ${release.path}/${files} .`, machine);
-  return machine;
-}
 
 function expectSoon(script: string, pattern: RegExp, machine?: string): Promise<void> {
   return vi.waitFor(async () => expect(await sandbox.outputOf(script, machine)).toMatch(pattern), patiently);
@@ -65,7 +66,8 @@ function expectSoon(script: string, pattern: RegExp, machine?: string): Promise<
 
 it('the README installs the archive, and its recipe makes nginx call what is registered', async (context) => {
   if (!isInstalled('nginx')) context.skip('needs nginx');
-  const machine = await machineWith('laptop', '*-linux-x64.tar.gz');
+  const machine = await sandbox.addMachine('laptop');
+  await sandbox.outputOf(`cp ${release.path}/*-linux-x64.tar.gz ${machine}`);
   await sandbox.outputOf(asRoot(blockStarting('README.md', 'tar -xzf')), machine);
   expect(await sandbox.outputOf('command -v rollcall', machine)).toBe('/usr/local/bin/rollcall\n');
 
@@ -95,43 +97,44 @@ it('the README installs the archive, and its recipe makes nginx call what is reg
   }
 });
 
-/** Without a running systemd, `systemctl` enables the unit but cannot start it. This starts what the unit names. */
-async function startUnit(machine: string): Promise<void> {
-  const unit = await sandbox.outputOf('cat /etc/systemd/system/multi-user.target.wants/rollcall.service', machine);
-  const valueOf = (key: string): string => must(new RegExp(`^${key}=(.+)$`, 'm').exec(unit)?.[1], key);
-  const user = valueOf('User');
-  sandbox.start(
-    `install -d -o ${user} -m ${valueOf('StateDirectoryMode')} /var/lib/${valueOf('StateDirectory')}
-    cd ${valueOf('WorkingDirectory')}
-    exec setpriv --reuid ${user} --regid ${user} --clear-groups --reset-env ${valueOf('ExecStart')}`,
-    machine,
-  );
-}
-
-it('cluster.md installs the Debian package on three machines, whose members form a cluster', async () => {
+it('cluster.md installs the Debian package on three machines, whose members form a cluster', async (context) => {
+  if (!isInstalled('systemd-nspawn')) context.skip('needs systemd-nspawn');
   const page = 'docs/operating/cluster.md';
   const [install = '', ...configure] = commandsOf(blockStarting(page, 'sudo apt install'));
   for (const other of ['docs/install.md', 'docs/operating/upgrades.md']) expect(readText(other)).toContain(install);
-  // The machines share one address.
-  const init = blockStarting(page, 'rollcall init').replace(/10\.0\.0\.(\d)/g, '127.0.0.1:74$10');
-  await sandbox.outputOf(computer + init);
+  await sandbox.outputOf(computer + blockStarting(page, 'rollcall init'));
 
-  const follow = async (id: string): Promise<void> => {
-    const machine = await machineWith(id, '*.deb');
+  const follow = async (id: string, index: number) => {
+    const root = await sandbox.addMachine(id);
     // apt would take seconds to read the lists of all packages.
-    await sandbox.outputOf(
-      `mount -t tmpfs none ${machine}/var/lib/apt/lists; cp -r rollcall-cluster/${id} ${machine}/a`,
-    );
-    await sandbox.outputOf(asRoot(install), machine);
-    const state = 'systemctl is-enabled rollcall || true';
-    expect(await sandbox.outputOf(state, machine)).toBe('disabled\n');
-    await sandbox.outputOf(asRoot(configure.join('\n')).replace('enable --now', 'enable'), machine);
-    expect(await sandbox.outputOf(state, machine)).toBe('enabled\n');
-    await startUnit(machine);
+    await sandbox.outputOf(`
+      mount -t tmpfs none ${root}/var/lib/apt/lists
+      cp -r rollcall-cluster/${id} ${root}/a
+      cp ${release.path}/*.deb ${root}`);
+    const run = await boot(sandbox, root, id, `10.0.0.${index + 1}`);
+    await run(asRoot(install));
+    const state = 'systemctl is-enabled rollcall || true; systemctl is-active rollcall || true';
+    expect(await run(state)).toBe('disabled\ninactive\n');
+    await run(asRoot(configure.join('\n')));
+    expect(await run(state)).toBe('enabled\nactive\n');
+    return run;
   };
-  await Promise.all(members.map(follow));
-  await expectSoon(computer + blockStarting(page, 'set -a; '), well);
-});
+  const machines = await Promise.all(members.map(follow));
+  const status = computer + blockStarting(page, 'set -a; ');
+  await expectSoon(status, well);
+
+  // The unit lets a member write only its data, so a folder for backups needs the line of backup.md.
+  const run = must(machines[0], 'a machine');
+  const backup = /`systemctl edit rollcall`, and add `(\w+=(\S+))`/.exec(readText('docs/operating/backup.md'));
+  const [, line, folder] = must(backup, 'the line for systemd in backup.md');
+  const write = `nsenter --mount --target $(systemctl show --value --property MainPID rollcall) touch ${folder}/file`;
+  await expect(run(`install -d -o rollcall ${folder}; ${write}`)).rejects.toThrow('Read-only file system');
+  await run(`printf '[Service]\\n${line}\\n' > /override.conf
+    EDITOR='cp /override.conf' script --quiet --return --command 'systemctl edit rollcall' /dev/null
+    systemctl restart rollcall`);
+  await expectSoon(status, well);
+  await run(write);
+}, 240_000);
 
 const containersPage = 'docs/operating/containers.md';
 const hasDocker = ['dockerd', 'docker', 'docker-compose', 'iptables'].every(isInstalled);
@@ -139,7 +142,7 @@ const needsDocker = 'needs dockerd, docker, docker-compose and iptables';
 
 it('containers.md runs members with Compose, whose health check tells whether each serves', async (context) => {
   if (!hasDocker) context.skip(needsDocker);
-  await prepareEngines(sandbox);
+  await sandbox.outputOf('mkdir -p .docker/cli-plugins; ln -s "$(command -v docker-compose)" .docker/cli-plugins/');
   const docker = await startEngine(sandbox, 'engine');
   await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
   const [load = '', variables = ''] = commandsOf(blockStarting(containersPage, 'docker load'));
@@ -178,7 +181,6 @@ it('containers.md runs a member on each of three machines of a swarm', async (co
   if (!hasDocker) context.skip(needsDocker);
   const help = await sandbox.outputOf('docker stack deploy --help');
   if (!help.includes('--detach')) context.skip('needs the command docker, 26 or newer');
-  await prepareEngines(sandbox);
   await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
   const load = blockStarting(containersPage, 'docker load');
   // The addresses of cluster.md, on a bridge that exists only in the sandbox.
@@ -202,3 +204,48 @@ it('containers.md runs a member on each of three machines of a swarm', async (co
     expect(names).toMatch(new RegExp(`^rollcall-${members[index]}_member\\S+\\n$`));
   }
 }, 240_000);
+
+it('kubernetes.md runs a member on each of three nodes, and updates them one by one', async (context) => {
+  if (!hasKubernetes) context.skip(needsKubernetes);
+  const page = 'docs/operating/kubernetes.md';
+  await startKubernetes(sandbox);
+  const nodes = await Promise.all([1, 2, 3].map((number) => addNode(sandbox, number, [`${release.path}/*-image-*`])));
+  const useImage = (name: string): string => `sed -i 's|image: .*|image: ${name}|' cluster-configs/kubernetes.yaml\n`;
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs .\n${useImage(`rollcall:${version}`)}`);
+
+  const makeSecrets = blockStarting(page, 'for name in');
+  await sandbox.outputOf(computer + blockStarting(page, 'rollcall init') + makeSecrets);
+  const [start = '', update = ''] = blocksOf(readText(page)).flatMap(({ text }) =>
+    text.startsWith('kubectl apply') ? [text] : [],
+  );
+  const started = await slowOutputOf(start);
+  expect(started).not.toContain('Warning');
+  expect(started).toMatch(/^The cluster is well: \S+ leads, all 3 members answer$/m);
+  const inPod = 'kubectl exec rollcall-b-0 -- rollcall';
+  await sandbox.outputOf(`${inPod} config set kept yes`);
+
+  await sandbox.outputOf(`${computer}rollcall certs renew\n${makeSecrets}`);
+  for (const id of members) {
+    await sandbox.outputOf(`kubectl get secret rollcall-${id} --output 'jsonpath={.data.member\\.crt}' |
+      base64 --decode | cmp - rollcall-cluster/rollcall-${id}-0/member.crt`);
+  }
+
+  const image = 'docker.io/library/rollcall';
+  for (const images of nodes) await sandbox.outputOf(`${images} tag ${image}:${version} ${image}:new`);
+  const imageAndRestarts = '{.spec.containers[0].image} {.status.containerStatuses[0].restartCount}';
+  const pods = `kubectl get pods --output 'jsonpath={range .items[*]}${imageAndRestarts},{end}'`;
+  // The loop stops at a pod that does not become ready, and `apply` has restarted no other.
+  const stopped = await slowOutputOf(useImage('127.0.0.1:1/absent') + update.replace('--timeout=10m', '--timeout=1s'));
+  expect(stopped).toContain('timed out waiting for the condition on pods/rollcall-a-0');
+  expect(await sandbox.outputOf(pods)).toMatch(new RegExp(`^\\S+/absent 0?,(?:rollcall:${version} 0,){2}$`));
+  await slowOutputOf(useImage('rollcall:new') + update);
+  expect(await sandbox.outputOf(pods)).toBe('rollcall:new 0,'.repeat(3));
+  expect(await sandbox.outputOf(`${inPod} config get kept`)).toMatch(/^yes\n?$/);
+}, 420_000);
+
+/** For a script that waits for pods. */
+async function slowOutputOf(script: string): Promise<string> {
+  const command = sandbox.start(script);
+  await command.until('its end', () => false, 150_000);
+  return command.outputAtEnd();
+}

@@ -36,9 +36,9 @@ export class TerminalCommand {
   }
 
   /** Resolves once `holds` does, or the command has ended. */
-  async until(what: string, holds: () => boolean): Promise<void> {
+  async until(what: string, holds: () => boolean, timeoutMs = stepMs): Promise<void> {
     try {
-      await waitFor(what, stepMs, async () => Promise.resolve(holds() || !this.isRunning ? true : undefined));
+      await waitFor(what, timeoutMs, async () => Promise.resolve(holds() || !this.isRunning ? true : undefined));
     } catch (cause) {
       throw new Error(`\`${this.line}\` has printed:\n${this.output}`, { cause });
     }
