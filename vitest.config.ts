@@ -1,5 +1,8 @@
 import { defineConfig } from 'vitest/config';
+import { setExtraAuthoritiesAside } from './test/kit/project/downloads.ts';
 import { effort } from './test/kit/project/effort.ts';
+
+setExtraAuthoritiesAside();
 
 /** Tests that start members or commands as processes. */
 const processes = [

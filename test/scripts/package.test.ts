@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { downloadEnvironment } from '../kit/project/downloads.ts';
 import { root } from '../kit/project/project.ts';
 
 const nodes = ['20.19.5', '22.23.3', '24.9.0'];
@@ -61,7 +62,7 @@ let tarball: string;
 let member: ChildProcess;
 let server: string;
 
-function run(file: string, args: readonly string[], cwd: string, env: NodeJS.ProcessEnv = process.env): string {
+function run(file: string, args: readonly string[], cwd: string, env = downloadEnvironment()): string {
   const { status, stdout, stderr } = spawnSync(file, args, { cwd, env, encoding: 'utf8' });
   if (status !== 0) throw new Error(`${file} ${args.join(' ')}: ${stdout}${stderr}`);
   return stdout;
@@ -108,7 +109,7 @@ function outputOf(path: string, file: string, version: string): unknown {
 
 it('`npm install --global` gives the command, which reaches a member', () => {
   const prefix = join(folder, 'global');
-  run('npm', ['install', '--global', `./${tarball}`], folder, { ...process.env, npm_config_prefix: prefix });
+  run('npm', ['install', '--global', `./${tarball}`], folder, { ...downloadEnvironment(), npm_config_prefix: prefix });
   expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is well/);
 });
 
