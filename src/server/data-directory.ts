@@ -18,15 +18,23 @@ export function expandPath(
   environment: Environment,
   onMissing: (name: string) => void = () => undefined,
 ): string {
-  const home = environment['HOME'] ?? homedir();
   return written
-    .replace(/^~(?=\/|$)/, () => home)
+    .replace(/^~(?=\/|$)/, () => environment['HOME'] ?? systemHome() ?? '${HOME}')
     .replace(/\$(?:\{(\w+)\}|([A-Za-z_]\w*))/g, (as, braced: string | undefined, plain: string | undefined) => {
       const name = braced ?? plain ?? '';
       const value = environment[name] ?? '';
       if (value === '') onMissing(name);
       return value === '' ? as : value;
     });
+}
+
+/** In a container, the system may not know the user. */
+function systemHome(): string | undefined {
+  try {
+    return homedir();
+  } catch {
+    return undefined;
+  }
 }
 
 /**

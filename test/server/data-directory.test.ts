@@ -1,9 +1,11 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { syncBuiltinESMExports } from 'node:module';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { shownProblem } from '../../src/base/file-text.ts';
 import { memberConfigOf } from '../../src/server/config.ts';
+import { dataDirectoryOf } from '../../src/server/data-directory.ts';
 
 const rest = `memberId: a
 initialMembers: [{ id: a, peer: "127.0.0.1:7411", client: "127.0.0.1:7410" }]
@@ -54,4 +56,17 @@ describe('the data directory', () => {
   it('is refused where it names a variable that is not set', () => {
     expect(() => configWith('${DTA}/a')).toThrow(/^m\.yaml:1: dataDirectory: names the variable DTA, which is not set/);
   });
+});
+
+it('a user without a home needs none, unless the path begins with ~', () => {
+  const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
+    throw new Error('uv_os_homedir returned ENOENT');
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    homedir.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(dataDirectoryOf('data', '/srv', {})).toEqual({ path: '/srv/data' });
+  expect(dataDirectoryOf('~/data', '/srv', {}).problem).toContain('names the variable HOME, which is not set');
 });
