@@ -223,7 +223,7 @@ describe('a further round', () => {
     expect(askedBy(core)).toEqual(['b', 'c']);
   });
 
-  it('asks all once such a peer has started anew', () => {
+  it('asks all after that peer has restarted', () => {
     const core = afterOneRound();
     core.reportStart('c', 2);
     expect(askedBy(core)).toEqual(['b', 'c']);
