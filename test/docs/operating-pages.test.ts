@@ -29,7 +29,6 @@ const followedElsewhere = pathOf('membership');
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
-const kubernetes = 'release-pages.test.ts follows it on three nodes';
 
 followPages(standalone, {
   [installs]: release,
@@ -40,8 +39,8 @@ followPages(standalone, {
   'docker compose': release,
   'sudo chown -R 1000:1000': release,
   'docker node update': release,
-  'for name in rollcall-a': kubernetes,
-  'kubectl apply': kubernetes,
+  'for name in rollcall-a': release,
+  'kubectl apply': release,
   '- targets:': 'is no command; test/docs/kubernetes.test.ts compares the names',
 });
 

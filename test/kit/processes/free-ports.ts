@@ -6,8 +6,8 @@ import { createServer, type Server } from 'node:net';
 const portLeast = 15_000;
 const portBelow = 32_000;
 /**
- * Each worker of vitest has its own share of them. Another one could otherwise take a port before its member listens
- * there, or while that member restarts.
+ * Each vitest worker has its own range of ports. Otherwise another worker could take a member's port before the member
+ * starts, or while it restarts.
  */
 const shares = 8;
 const shareSize = Math.floor((portBelow - portLeast) / shares);
