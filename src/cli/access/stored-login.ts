@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync }
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { ClientTls } from '../../client/connection/client-tls.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 
 /** Where a user has logged in. */
 export interface StoredLogin {
@@ -13,8 +14,13 @@ export interface StoredLogin {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-function folderOf({ XDG_CONFIG_HOME: configured = '', HOME = homedir() }: Environment): string {
-  return join(configured === '' ? join(HOME, '.config') : configured, 'rollcall');
+function folderOf({ XDG_CONFIG_HOME: configured = '', HOME }: Environment): string {
+  if (configured !== '') return join(configured, 'rollcall');
+  try {
+    return join(HOME ?? homedir(), '.config', 'rollcall');
+  } catch {
+    throw new CliError(exitCodes.usage, 'this user has no home directory for a login', 'set HOME or XDG_CONFIG_HOME');
+  }
 }
 
 /** Undefined without one, or if it cannot be read: the user is then asked for the same as ever. */
