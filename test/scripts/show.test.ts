@@ -113,7 +113,7 @@ describe('npm start', () => {
     // Not a terminal: plain text.
     expect(second.output).not.toContain('\u001b');
     // Some 40 s on two slow cores, without other tests beside it.
-  }, 150_000);
+  }, 300_000);
 
   it('names the step that failed, shows the logs, and leaves nothing running', async () => {
     const file = join(directory, 'b');

@@ -163,7 +163,6 @@ describe('member processes', () => {
       expect([...statuses.values()].map(({ instances }) => Number(instances))).toEqual([present, present, present]);
       expect([...statuses.values()].every(({ boot }) => Number(boot) === 2)).toBe(true);
     },
-    60_000,
   );
 });
 

@@ -137,7 +137,7 @@ describe.each(['off', 'trial'] as const)('while enforcement is %s, without a rig
     await admin.access.enforce(enforcement);
     for (const [name, open] of Object.entries(streams)) opened.set(name, await open());
     await admin.access.enforce('on');
-  }, 60_000);
+  });
 
   it.each(Object.keys(streams))('a %s that was opened ends when rights are switched on', async (name) => {
     expect(await opened.get(name)?.ended).toMatch(/rights of anonymous have changed|without a credential nobody may/);

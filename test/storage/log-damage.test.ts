@@ -15,7 +15,7 @@ import { segmentNumber, segmentPath } from '../../src/storage/segment.ts';
 import { SegmentedLog } from '../../src/storage/segmented-log.ts';
 import { baseOf, emptyBase, entryAfter, membership, pick } from '../kit/doubles/log-entries.ts';
 import { damageOf, newLogDisk, openLog, pageBytes, segmentBytes } from '../kit/doubles/log-fixture.ts';
-import { scale, scaledTimeoutMs } from './scale.ts';
+import { scale } from './scale.ts';
 
 /** Heads of page and frame in the first page of a frame. */
 const headBytes = 84;
@@ -71,32 +71,28 @@ describe('damage in the log', () => {
     expect(caught).toMatchObject({ kind: 'damaged', file: segmentPath(number), offset: pageAt });
   };
 
-  it(
-    'is found and named for one random bit of every byte, and for every bit of the heads',
-    () => {
-      const random = new SeededRandom(7);
-      let flips = 0;
-      for (const [number, used] of usedBytes) {
-        for (let pageAt = 0; pageAt < used; pageAt += pageBytes) {
-          for (let within = 0; within < headBytes; within++) {
-            // Outside of the first page of a frame only the head of the page is one.
-            for (let bit = 0; bit < 8; bit++) {
-              expectNamed(number, pageAt + within, 1 << bit);
-              flips += 1;
-            }
-            if (within === 23 && scale === 1) break;
-          }
-          const stride = Math.max(1, Math.floor(80 / scale));
-          for (let within = headBytes; within < pageBytes; within += 1 + random.below('stride', 2 * stride - 1)) {
-            expectNamed(number, pageAt + within, 1 << random.below('bit', 8));
+  it('is found and named for one random bit of every byte, and for every bit of the heads', () => {
+    const random = new SeededRandom(7);
+    let flips = 0;
+    for (const [number, used] of usedBytes) {
+      for (let pageAt = 0; pageAt < used; pageAt += pageBytes) {
+        for (let within = 0; within < headBytes; within++) {
+          // Outside of the first page of a frame only the head of the page is one.
+          for (let bit = 0; bit < 8; bit++) {
+            expectNamed(number, pageAt + within, 1 << bit);
             flips += 1;
           }
+          if (within === 23 && scale === 1) break;
+        }
+        const stride = Math.max(1, Math.floor(80 / scale));
+        for (let within = headBytes; within < pageBytes; within += 1 + random.below('stride', 2 * stride - 1)) {
+          expectNamed(number, pageAt + within, 1 << random.below('bit', 8));
+          flips += 1;
         }
       }
-      expect(flips).toBeGreaterThan(3_000);
-    },
-    scaledTimeoutMs,
-  );
+    }
+    expect(flips).toBeGreaterThan(3_000);
+  });
 
   it('is found behind the end of the log, too', () => {
     const [number, used] = pick([...usedBytes], -1);
@@ -106,26 +102,22 @@ describe('damage in the log', () => {
     expectNamed(1, segmentBytes - 1, 1);
   });
 
-  it(
-    'is named by opening, which changes nothing on disk',
-    async () => {
-      const random = new SeededRandom(11);
-      const numbers = [...usedBytes.keys()];
-      for (let round = 0; round < 200 * scale; round++) {
-        const number = pick(numbers, random.below('segment', numbers.length));
-        const offset = random.below('offset', must(usedBytes.get(number), 'segment'));
-        const damaged = disk.fork();
-        damaged.flipBit(segmentPath(number), offset, random.below('bit', 8));
-        const before = damaged.contentOf(segmentPath(number));
-        const error = await damageOf(damaged);
-        expect(error).toMatchObject({ file: segmentPath(number), offset: offset - (offset % pageBytes) });
-        expect(error.message).toContain(`${segmentPath(number)} at byte ${error.offset}: the log is damaged`);
-        expect(damaged.contentOf(segmentPath(number)).equals(before)).toBe(true);
-        expect(damaged.count('write') + damaged.count('remove') + damaged.count('rename')).toBe(0);
-      }
-    },
-    scaledTimeoutMs,
-  );
+  it('is named by opening, which changes nothing on disk', async () => {
+    const random = new SeededRandom(11);
+    const numbers = [...usedBytes.keys()];
+    for (let round = 0; round < 200 * scale; round++) {
+      const number = pick(numbers, random.below('segment', numbers.length));
+      const offset = random.below('offset', must(usedBytes.get(number), 'segment'));
+      const damaged = disk.fork();
+      damaged.flipBit(segmentPath(number), offset, random.below('bit', 8));
+      const before = damaged.contentOf(segmentPath(number));
+      const error = await damageOf(damaged);
+      expect(error).toMatchObject({ file: segmentPath(number), offset: offset - (offset % pageBytes) });
+      expect(error.message).toContain(`${segmentPath(number)} at byte ${error.offset}: the log is damaged`);
+      expect(damaged.contentOf(segmentPath(number)).equals(before)).toBe(true);
+      expect(damaged.count('write') + damaged.count('remove') + damaged.count('rename')).toBe(0);
+    }
+  });
 
   it('is found where a page, a frame or all up to the seal became zero', async () => {
     const [firstUsed, secondUsed] = [pick([...usedBytes], 0)[1], pick([...usedBytes], 1)[1]];
