@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { build, type BuildOptions, type Plugin } from 'esbuild';
 import type protobuf from 'protobufjs';
-import { assetList, executableRoot } from '../../src/base/system-files.ts';
+import { executableRoot } from '../../src/base/system-files.ts';
+import { packAsset, packOf, tellPosition } from '../../src/base/system-pack.ts';
 import { programFrame } from '../../src/base/system-program.ts';
 import { type BundledPackage, packagesOf } from '../licences.ts';
 
@@ -62,14 +63,15 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
   const work = mkdtempSync(join(tmpdir(), 'rollcall-executable-'));
   try {
     const packages = await bundleInto(work);
-    const assets = {
+    const files = {
       ...packageFiles(architecture === process.arch),
       'executable/level.cjs': join(work, 'level.js'),
       'executable/packages.cjs': join(work, 'packages.js'),
       'level.node': join(root, 'node_modules/classic-level/prebuilds', addons[architecture]),
-      [assetList]: join(work, assetList),
     };
-    writeFileSync(join(work, assetList), Object.keys(assets).join('\n'));
+    const pack = packOf(Object.entries(files).map(([name, path]) => [name, readFileSync(path)]));
+    writeFileSync(join(work, packAsset), pack);
+    const assets = { [packAsset]: packAsset };
     // NODE_OPTIONS is meant for the programs that `rollcall run` starts.
     const flags = {
       execArgv: ['--disable-sigusr1', v8Flag],
@@ -84,6 +86,7 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
     ['llvm-strip', 'strip'].some((strip) => spawnSync(strip, ['--strip-all', out]).status === 0);
     const inject = [join(root, 'node_modules/postject/dist/cli.js'), out, 'NODE_SEA_BLOB', join(work, 'blob')];
     execFileSync(process.execPath, [...inject, '--sentinel-fuse', fuse], { stdio: 'pipe' });
+    tellPosition(out, pack);
     return packages;
   } finally {
     rmSync(work, { recursive: true, force: true });

@@ -1,0 +1,81 @@
+// The executable holds the files of the package in one asset: a head, an index in JSON, and their bytes.
+import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
+
+export const packAsset = 'pack';
+
+/** The head says where the pack begins in the executable's file, and how long the index is. */
+const numberBytes = 4;
+const headBytes = 2 * numberBytes;
+
+type Place = readonly [name: string, start: number, length: number];
+
+export function packOf(files: readonly (readonly [name: string, content: Buffer])[]): Buffer {
+  let end = 0;
+  const places = files.map(([name, { length }]): Place => [name, (end += length) - length, length]);
+  const index = Buffer.from(JSON.stringify(places));
+  const head = Buffer.alloc(headBytes);
+  head.writeUInt32BE(index.length, numberBytes);
+  return Buffer.concat([head, index, ...files.map(([, content]) => content)]);
+}
+
+/** Completes the head of the pack that lies in `file`. */
+export function tellPosition(file: string, pack: Buffer): void {
+  const position = readFileSync(file).indexOf(pack);
+  if (position < 0) throw new Error(`${file} does not hold its pack in one piece`);
+  const number = Buffer.alloc(numberBytes);
+  number.writeUInt32BE(position);
+  const descriptor = openSync(file, 'r+');
+  writeSync(descriptor, number, 0, numberBytes, position);
+  closeSync(descriptor);
+}
+
+export class Pack {
+  readonly #mapped: Buffer;
+  readonly #file: string;
+  /** Head and index. */
+  readonly #front: Buffer;
+  readonly #places: readonly Place[];
+
+  /** @param file The executable, of which `mapped` is a part. */
+  constructor(mapped: Buffer, file: string) {
+    this.#mapped = mapped;
+    this.#file = file;
+    this.#front = mapped.subarray(0, headBytes + mapped.readUInt32BE(numberBytes));
+    this.#places = JSON.parse(this.#front.toString('utf8', headBytes)) as Place[];
+  }
+
+  get names(): string[] {
+    return this.#places.map(([name]) => name);
+  }
+
+  /** Do not write into the result: it may be memory of the executable. */
+  read(name: string): Buffer {
+    const place = this.#places.find(([each]) => each === name);
+    if (place === undefined) throw new Error(`the executable has no file ${name}`);
+    const [start, length] = [this.#front.length + place[1], place[2]];
+    return this.#copy(start, length) ?? this.#mapped.subarray(start, start + length);
+  }
+
+  /**
+   * Mapped pages would stay in a member's memory, 12 MB of them; a copy is freed. There is none if the file cannot be
+   * read, as without /proc, or if it is another, as when a loader has started the program.
+   */
+  #copy(start: number, length: number): Buffer | undefined {
+    let descriptor: number | undefined;
+    try {
+      descriptor = openSync(this.#file, 'r');
+      const position = this.#front.readUInt32BE(0);
+      const front = readAt(descriptor, position, this.#front.length);
+      return front?.equals(this.#front) === true ? readAt(descriptor, position + start, length) : undefined;
+    } catch {
+      return undefined;
+    } finally {
+      if (descriptor !== undefined) closeSync(descriptor);
+    }
+  }
+}
+
+function readAt(descriptor: number, position: number, length: number): Buffer | undefined {
+  const bytes = Buffer.allocUnsafe(length);
+  return readSync(descriptor, bytes, 0, length, position) === length ? bytes : undefined;
+}
