@@ -55,6 +55,8 @@ async function bundle(): Promise<readonly Metafile[]> {
     names: readonly (keyof typeof programs)[],
     { plugins = [], installed = [], minify, isProgram = true }: BundleOptions,
   ): Promise<Metafile> => {
+    // As globals, both are getters that V8 calls at each use.
+    const globals = 'const { Buffer, process } = globalThis;';
     const moduleUrl = "const moduleUrl = require('node:url').pathToFileURL(__filename).href;";
     const { metafile } = await build({
       absWorkingDir: root,
@@ -75,7 +77,7 @@ async function bundle(): Promise<readonly Metafile[]> {
         'import.meta.filename': '__filename',
         'import.meta.url': 'moduleUrl',
       },
-      banner: { js: isProgram ? `${programFrame.begin}${moduleUrl}` : moduleUrl },
+      banner: { js: isProgram ? `${programFrame.begin}${globals}${moduleUrl}` : moduleUrl },
       footer: { js: isProgram ? programFrame.end : '' },
       minify: minify === 'all',
       // Node prints the whole line of an uncaught error.

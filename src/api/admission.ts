@@ -40,21 +40,26 @@ export class Admission {
     if (this.#calls >= Math.ceil(reserves[kind] * this.#callsMax)) {
       throw overloaded(`this member already handles ${this.#calls} calls; try again, or another member`);
     }
-    const own = this.#byActor.get(actor) ?? 0;
-    if (actor !== anonymous && own >= this.#perIdentityMax) {
+    const isKnown = actor !== anonymous;
+    const own = isKnown ? (this.#byActor.get(actor) ?? 0) : 0;
+    if (isKnown && own >= this.#perIdentityMax) {
       throw overloaded(`this member already handles ${own} calls of ${actor}, the maximum; wait for some`);
     }
     this.#calls++;
-    this.#byActor.set(actor, own + 1);
+    if (isKnown) this.#byActor.set(actor, own + 1);
     try {
       return await call();
     } finally {
       this.#calls--;
-      const left = (this.#byActor.get(actor) ?? 0) - 1;
-      assert(this.#calls >= 0 && left >= 0, 'more calls ended than begun');
-      if (left === 0) this.#byActor.delete(actor);
-      else this.#byActor.set(actor, left);
+      if (isKnown) this.#ended(actor);
     }
+  }
+
+  #ended(actor: string): void {
+    const left = (this.#byActor.get(actor) ?? 0) - 1;
+    assert(left >= 0, 'more calls ended than begun');
+    if (left === 0) this.#byActor.delete(actor);
+    else this.#byActor.set(actor, left);
   }
 }
 

@@ -27,7 +27,7 @@ export interface Caller extends Identity {
    */
   readonly deadlineMs?: number | undefined;
   /** The caller's address for other machines, if the member can see it. */
-  readonly address?: string | undefined;
+  readonly address?: () => string | undefined;
   /** Of a call that is traced. */
   readonly span?: CallSpan | undefined;
 }

@@ -182,7 +182,8 @@ export class WireReader {
     const start = this.#at;
     this.#at = end;
     if (isAscii(this.#bytes, start, end)) {
-      this.#text ??= Buffer.from(this.#bytes.buffer, this.#bytes.byteOffset, this.#bytes.byteLength);
+      const bytes = this.#bytes;
+      this.#text ??= Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
       return this.#text.toString('latin1', start, end);
     }
     try {

@@ -193,7 +193,7 @@ export class WireWriter {
   /** Forgets what was written. */
   reset(): void {
     this.#length = 0;
-    this.#open.length = 0;
+    if (this.#open.length > 0) this.#open.length = 0;
     if (this.#buffer.length > bytesKeptMax) this.#buffer = Buffer.allocUnsafeSlow(256);
   }
 

@@ -55,7 +55,7 @@ export function callerOfStream(context: CallContext, call: AnyCall): Caller {
 export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller {
   const deadlineMs = context.clock.monotonicMs() + msLeft(context, call);
   const origin = call.getPeer();
-  const address = reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
+  const address = (): string | undefined => reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
   const known = { actor: anonymous, origin, deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs, address };
   // Each call passes here. To spread objects, or to add fields later, takes several times as long.
   return Object.assign(known, context.callers?.of(call));

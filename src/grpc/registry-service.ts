@@ -63,7 +63,7 @@ export function registryService(registry: RegistryApi, context: CallContext): Gr
       });
   const methods = {
     ...unaryHandlers(context, registry, {
-      register: [(bytes, caller) => counted(context, parseRegister(bytes, caller.address)), renderRegister],
+      register: [(bytes, caller) => counted(context, parseRegister(bytes, caller.address?.())), renderRegister],
       batchRegister: [
         (bytes) => {
           const request = parseBatchRegister(bytes);

@@ -94,10 +94,7 @@ export function renderDiscover(answer: DiscoverAnswer): Uint8Array {
   writer.bool(2, answer.known);
   for (const view of answer.views) writer.bytesPresent(3, view);
   writer.string(4, answer.nextPageToken).uint(5, answer.firstRevision);
-  // From Node's pool: memory of its own costs a small answer more than all the rest.
-  const bytes = Buffer.from(writer.peek());
-  writer.reset();
-  return bytes;
+  return writer.finishPooled();
 }
 
 export function renderListServices(answer: ListServicesAnswer): Uint8Array {

@@ -30,10 +30,9 @@ export class GrpcTelemetry implements GrpcObserver {
 
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void {
     const { metrics, slowMs } = this.#options;
-    metrics.calls.inc({ method, code: outcome });
-    if (lasting.has(method) || method.startsWith('envoy.')) return;
-    metrics.callSeconds.observe({ method }, durationMs / 1_000);
-    if (durationMs <= slowMs) return;
+    const isLasting = lasting.has(method) || method.startsWith('envoy.');
+    metrics.calls.add(method, outcome, isLasting ? undefined : durationMs / 1_000);
+    if (isLasting || durationMs <= slowMs) return;
     this.#log('warn', `slow ${method}`, 'a slow call', { method, code: outcome, ms: Math.round(durationMs) });
   }
 

@@ -2,6 +2,7 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, type LabelValues, Reg
 import type { Role } from '../raft/types.ts';
 import type { ReplicaStatus } from '../replica/types.ts';
 import type { WatchCounts } from '../watch/types.ts';
+import { CallTally } from './call-tally.ts';
 
 /** What is asked at each scrape; everything else is told as it happens. */
 export interface MetricsSource {
@@ -78,12 +79,14 @@ export class MemberMetrics {
   readonly dnsQueries = this.#counter('rollcall_dns_queries_total', 'DNS queries, by how they ended.', ['outcome']);
 
   // Calls of clients.
-  readonly calls = this.#counter('rollcall_grpc_calls_total', 'Calls that ended.', ['method', 'code']);
-  readonly callSeconds = this.#histogram(
-    'rollcall_grpc_call_seconds',
-    'Duration of unary calls, from the whole request to the answer.',
-    latencyBuckets,
-    ['method'],
+  readonly calls = new CallTally(
+    this.#counter('rollcall_grpc_calls_total', 'Calls that ended.', ['method', 'code']),
+    this.#histogram(
+      'rollcall_grpc_call_seconds',
+      'Duration of unary calls, from the whole request to the answer.',
+      latencyBuckets,
+      ['method'],
+    ),
   );
   readonly openStreams = this.#gauge('rollcall_grpc_open_streams', 'Streams open now.', ['method']);
   readonly connections = this.#gauge('rollcall_grpc_connections', 'Connections of clients open now.');
@@ -240,6 +243,7 @@ export class MemberMetrics {
   /** All metrics in the text format of Prometheus. */
   text(): Promise<string> {
     if (this.#source !== undefined) this.#ask(this.#source);
+    this.calls.tell();
     return this.registry.metrics();
   }
 

@@ -31,7 +31,7 @@ import { plainEndpoint } from './requests.ts';
 const { v1 } = rollcall;
 const { configValueBytesMax, requestBytesMax, specBytesMax } = apiBounds;
 const longest = 'x'.repeat(256);
-const caller = { actor: `cert:${longest}`.slice(0, 256), origin: longest, address: '10.0.0.1' };
+const caller = { actor: `cert:${longest}`.slice(0, 256), origin: longest, address: () => '10.0.0.1' };
 const place = { namespace: 'n'.repeat(128), service: 's'.repeat(128) };
 const keyOf = (i: number) => ({ ...place, id: `${i}`.padEnd(256, 'i') });
 const key = keyOf(0);

@@ -34,7 +34,8 @@ describe('the unary methods', () => {
 
   it('tells the registry from where the call comes', async () => {
     await client.registry('Register', registerBytes('origin'));
-    expect(harness.registry.callers.at(-1)).toEqual({
+    const caller = harness.registry.callers.at(-1);
+    expect({ ...caller, address: caller?.address?.() }).toEqual({
       actor: 'anonymous',
       origin: expect.stringMatching(/^127\.0\.0\.1:\d+$/),
       // The member of this test listens on loopback alone.

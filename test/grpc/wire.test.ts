@@ -54,6 +54,15 @@ describe('calls', () => {
     expect(await ends(1_000)).toEqual(['status 4', 'status 4', undefined, 'status 13']);
   });
 
+  it.each(['', 'S', '1', '1s', '-1S', '1:S', '1/S', '123456789n'])(
+    'with the timeout "%s" are refused',
+    async (text) => {
+      const peer = new WirePeer();
+      await peer.send(echo(1, ['grpc-timeout', text]));
+      expect(peer.endOf(1)).toBe('status 13');
+    },
+  );
+
   it('whose client takes nothing are reset at their deadlines', async () => {
     const peer = new WirePeer();
     await peer.send(settingOf(settingIds.initialWindowSize, 0), echo(1, ['grpc-timeout', '1S']));

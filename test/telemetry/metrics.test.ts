@@ -207,6 +207,15 @@ describe('GrpcTelemetry', () => {
     expect(lines[1]).toMatchObject({ alike: 1 });
   });
 
+  it('counts each of many calls once, whenever the metrics are read', async () => {
+    const telemetry = new GrpcTelemetry({ metrics, logger, clock: new ManualClock(), slowMs: 1_000 });
+    for (const count of [1_300, 2_600]) {
+      for (let i = 0; i < 1_300; i++) telemetry.callEnded('Discover', 'OK', 500);
+      expect(await valueOf('rollcall_grpc_calls_total{method="Discover",code="OK"}')).toBe(count);
+      expect(await valueOf('rollcall_grpc_call_seconds_sum{method="Discover"}')).toBe(count / 2);
+    }
+  });
+
   it('counts connections, streams and unknown fields', async () => {
     const telemetry = new GrpcTelemetry({ metrics, logger, clock: new ManualClock(), slowMs: 100 });
     telemetry.connectionsChanged(3);

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
 import { frameFlags, frameHeadBytes, frameTypes, payloadBytesMax } from './frames.ts';
 import { noTable } from './hpack.ts';
+import type { Turn } from './turn.ts';
 
 /** What a connection needs of its socket. */
 export interface WireSocket {
@@ -14,26 +14,6 @@ export interface WireSocket {
   resume(): unknown;
   on(event: 'data', listener: (chunk: Buffer) => void): unknown;
   on(event: 'drain' | 'end' | 'error' | 'close', listener: () => void): unknown;
-}
-
-/** Writes for all connections at the end of a turn of the event loop. */
-export class Turn {
-  readonly #clock: Clock;
-  #due: FrameWriter[] = [];
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  add(output: FrameWriter): void {
-    if (this.#due.push(output) === 1) this.#clock.nextTurn(this.#end);
-  }
-
-  readonly #end = (): void => {
-    const due = this.#due;
-    this.#due = [];
-    for (const output of due) output.flush();
-  };
 }
 
 export interface FrameWriterOptions {
@@ -148,7 +128,9 @@ export class FrameWriter {
     if (this.#length > 0) {
       const bytes = this.#buffer.subarray(0, this.#length);
       // An idle connection keeps no buffer.
-      [this.#buffer, this.#lastLength, this.#length] = [empty, this.#length, 0];
+      this.#buffer = empty;
+      this.#lastLength = this.#length;
+      this.#length = 0;
       if (!this.#isClosed) socket.write(bytes);
     }
     if (this.#isClosed) return;
@@ -173,6 +155,6 @@ export class FrameWriter {
   #schedule(): void {
     if (this.#isDue) return;
     this.#isDue = true;
-    this.#options.turn.add(this);
+    this.#options.turn.flush(this);
   }
 }

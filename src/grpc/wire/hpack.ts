@@ -17,8 +17,16 @@ export const tableBytesMax = 4_096;
 const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/;
 
 function fieldOf(name: string, value: string): HeaderField {
-  const isValid = validName.test(name) && !value.includes('\0') && !value.includes('\r') && !value.includes('\n');
-  return { name, value, isValid };
+  return { name, value, isValid: validName.test(name) && isValidValue(value) };
+}
+
+function isValidValue(value: string): boolean {
+  for (let at = 0; at < value.length; at++) {
+    const code = value.charCodeAt(at);
+    // NUL, LF and CR.
+    if (code === 0 || code === 0x0a || code === 0x0d) return false;
+  }
+  return true;
 }
 
 /** Appendix A, from index 1 on. */
@@ -76,8 +84,8 @@ export class HeaderDecoder {
     if (index === 0) return fieldOf(this.#text(block), this.#text(block));
     const named = this.#entry(index);
     // Its name is not checked again: a few bytes could name a long one thousands of times.
-    const { isValid, value } = fieldOf('a', this.#text(block));
-    return { name: named.name, value, isValid: isValid && named.isValid };
+    const value = this.#text(block);
+    return { name: named.name, value, isValid: named.isValid && isValidValue(value) };
   }
 
   #entry(index: number): HeaderField {

@@ -37,7 +37,9 @@ let scratch = Buffer.alloc(256);
 export function decodeHuffman(bytes: Uint8Array, start: number, end: number): string {
   const countMax = Math.ceil(((end - start) * 8) / lengthMin);
   if (scratch.length < countMax) scratch = Buffer.alloc(countMax);
-  let [count, word, length] = [0, 0, 0];
+  let count = 0;
+  let word = 0;
+  let length = 0;
   for (let at = start; at < end; at++) {
     const byte = bytes[at] as number;
     for (let bit = 7; bit >= 0; bit--) {
@@ -51,7 +53,7 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
     }
   }
   // What is left fills the last byte with ones.
-  if (length > 7 || word !== 2 ** length - 1) {
+  if (length > 7 || word !== (1 << length) - 1) {
     throw new ConnectionError(errorCodes.compression, 'a text ends with wrong bits');
   }
   return scratch.toString('latin1', 0, count);

@@ -100,7 +100,9 @@ export class Stream {
       // A copy: a few bytes would keep a whole read alive. It grows with what arrives, not with what is announced.
       const larger = Buffer.allocUnsafe(unread + Math.max(unread, bytes.length));
       if (unread > 0) this.#input.copy(larger, 0, this.#start, this.#end);
-      [this.#input, this.#start, this.#end] = [larger, 0, unread];
+      this.#input = larger;
+      this.#start = 0;
+      this.#end = unread;
     }
     this.#input.set(bytes, this.#end);
     this.#end += bytes.length;

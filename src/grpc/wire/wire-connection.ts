@@ -14,11 +14,12 @@ import {
   windowBytesMax,
 } from './frames.ts';
 import { HeaderDecoder } from './hpack.ts';
-import { FrameWriter, type Turn, type WireSocket } from './frame-writer.ts';
+import { FrameWriter, type WireSocket } from './frame-writer.ts';
 import { PingAnswers } from './ping-answers.ts';
 import { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 import { Streams } from './streams.ts';
+import type { Turn } from './turn.ts';
 
 export interface WireConnectionOptions {
   /** Its first bytes are the preface of HTTP/2, which the caller has checked. */
@@ -115,7 +116,7 @@ export class WireConnection {
       return this.#end();
     }
     this.#streams.pump();
-    this.#streams.deliver();
+    this.#options.turn.deliver(this.#streams);
     if (!this.#output.isFull || this.#isEnded) return;
     // Each frame may ask for an answer, and the client takes none.
     this.#isPaused = true;
