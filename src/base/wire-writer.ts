@@ -48,7 +48,8 @@ export class WireWriter {
     let at = this.#length;
     let rest = value;
     while (rest > 0x7fffffff) {
-      const low = rest % 128;
+      // Exact for all safe integers, and much faster than `%` of a large one.
+      const low = rest & 0x7f;
       buffer[at++] = low | 0x80;
       rest = (rest - low) / 128;
     }

@@ -178,7 +178,8 @@ export class ApplyTurn {
     this.#countEvent();
     assert(meta.modifyRevision === this.revision, 'put at another revision');
     writer.reset();
-    const condition = { ...health, drain: drainFor(this.drains, name, spec) };
+    const { failure, failingSinceMs } = health;
+    const condition = { failure, failingSinceMs, drain: drainFor(this.drains, name, spec) };
     writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec));
     const view = writer.peek();
     const { kept, before } = this.#history.put(this.revision, name, view, this.catalog.view(name), this.#cause);
