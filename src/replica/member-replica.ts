@@ -218,8 +218,7 @@ export class MemberReplica implements Replica {
   async #live<T>(call: (serving: Serving) => Promise<T>): Promise<T> {
     this.assertServing();
     assert(this.#serving !== undefined, 'a serving member has its parts');
-    // Without `await`, the result would take two more microtasks.
-    return await call(this.#serving);
+    return call(this.#serving);
   }
 
   #serve(): void {

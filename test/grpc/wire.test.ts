@@ -37,6 +37,14 @@ describe('calls', () => {
     expect([peer.writes, peer.dataOf(199), peer.endOf(199), peer.openCalls]).toEqual([1, hello, 'status 0', 0]);
   });
 
+  it('reach their handler if the client closes the connection in the same turn', async () => {
+    const peer = new WirePeer();
+    peer.emit('data', echo(1));
+    peer.emit('end');
+    await peer.pass(0);
+    expect([peer.calls, peer.openCalls, peer.endOf(1)]).toEqual([1, 0, 'status 0']);
+  });
+
   it('that are reset in the read that opened them reach no handler', async () => {
     const peer = new WirePeer();
     await peer.send(echo(1), frameOf(reset, 0, 1, wordOf(errorCodes.cancel)), openOf(3, 'Hold'));

@@ -90,7 +90,11 @@ export class WireConnection {
     output.frame(frameTypes.settings, 0, 0, settings);
     output.word(frameTypes.windowUpdate, 0, receiveWindowBytes - windowBytesFirst);
     socket.on('data', (chunk) => this.#read(chunk));
-    socket.on('end', () => this.#end());
+    socket.on('end', () => {
+      // A program may send its last words and exit.
+      this.#streams.deliver();
+      this.#end();
+    });
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#closed());
     socket.resume();
