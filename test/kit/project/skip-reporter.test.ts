@@ -54,6 +54,11 @@ describe('SkipReporter', () => {
     expect(run(test, '').stderr).toContain('a > b: its suite failed: no leader');
   });
 
+  it('names each test that failed', () => {
+    const { stderr } = run("it.each(['a', 'b', 'c'])('%s', (name) => expect(name).toBe('b'));", '');
+    expect(stderr.match(/^FAILED.*/gm)).toEqual(['FAILED: a.test.ts > a', 'FAILED: a.test.ts > c']);
+  });
+
   it('says nothing when all tests ran', () => {
     const { status, stderr } = run("it('runs', () => expect(1).toBe(1));", 'true');
     expect(stderr).not.toMatch(/SKIPPED/);

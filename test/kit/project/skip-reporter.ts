@@ -4,10 +4,16 @@ type Skipped = { readonly name: string; readonly reason: string };
 
 /**
  * Says at the end of a run how many tests were skipped, which, and why; with `CI=true` (or `1`) any skipped test
- * fails the run. A test skips itself with a reason: `context.skip('needs docker')`.
+ * fails the run. A test skips itself with a reason: `context.skip('needs docker')`. It also names the tests that
+ * failed, for those who see only the end of a log.
  */
 export default class SkipReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
+    for (const { children, relativeModuleId } of modules) {
+      for (const { fullName } of children.allTests('failed')) {
+        process.stderr.write(`FAILED: ${relativeModuleId} > ${fullName}\n`);
+      }
+    }
     const skipped = modules.flatMap((module) => skippedTests(module));
     if (skipped.length === 0) return;
     const lines = skipped.map(({ name, reason }) => `  - ${name}: ${reason}`);
