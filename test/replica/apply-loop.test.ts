@@ -43,3 +43,35 @@ it('goes on behind a state that was on its way when the member fenced itself', a
   expect(applied).toEqual([2]);
   expect(failures).toEqual([]);
 });
+
+it('applies for longer in a turn that other work has made long', () => {
+  let nowMs = 0;
+  const clock = Object.assign(new ManualClock(), { monotonicMs: () => nowMs });
+  let nextTurn = (): void => undefined;
+  clock.nextTurn = (callback) => {
+    nextTurn = callback;
+    return { cancel: () => undefined };
+  };
+  const slices: number[] = [];
+  let count = 0;
+  const apply = new ApplyLoop(new RegistryState(), {
+    clock,
+    onEntry: () => {
+      nowMs += 1;
+      count += 1;
+    },
+    onSlice: () => {
+      slices.push(count);
+      count = 0;
+    },
+    onReplaced: () => undefined,
+    mayApply: () => true,
+    onFatal: (error) => expect.unreachable(String(error)),
+  });
+  apply.push(Array.from({ length: 500 }, (_, at) => entry(at + 1)));
+  for (const otherWorkMs of [1, 60, 5_000, 1]) {
+    nowMs += otherWorkMs;
+    nextTurn();
+  }
+  expect(slices).toEqual([9, 9, 31, 101, 9]);
+});

@@ -8,7 +8,12 @@ import type { ApplyOutcome, ChangeEvent, SessionChange } from '../../state-machi
 const noCommands = new Uint8Array(0);
 
 /** Time for applying in one turn of the event loop, ms. The rest follows in the next turn. */
-const sliceMsMax = 8;
+const sliceMs = 8;
+/**
+ * While entries wait, a slice may take half as long as the rest of the turn, up to this time. Otherwise a member that is
+ * busy with calls would never catch up, although these calls wait for just that.
+ */
+const busySliceMsMax = 100;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
@@ -97,17 +102,17 @@ export class ApplyLoop {
 
   readonly #loads: (() => Promise<Registry>)[] = [];
 
-  #run(): void {
+  #run(budgetMs: number = sliceMs): void {
     if (this.#stopped || this.#loading || this.#held) return;
     try {
-      this.#slice();
+      this.#slice(budgetMs);
     } catch (error) {
       this.#stopped = true;
       this.#options.onFatal(error);
     }
   }
 
-  #slice(): void {
+  #slice(budgetMs: number): void {
     const startMs = this.#options.clock.monotonicMs();
     const events: ChangeEvent[] = [];
     const sessions: SessionChange[] = [];
@@ -125,7 +130,7 @@ export class ApplyLoop {
       this.#take();
       this.#apply(item.entry, events, sessions);
       applied = true;
-      if (this.#options.clock.monotonicMs() - startMs > sliceMsMax) break;
+      if (this.#options.clock.monotonicMs() - startMs > budgetMs) break;
     }
     if (applied) this.#options.onSlice(events, sessions);
     const next = this.#queue[this.#head];
@@ -176,9 +181,11 @@ export class ApplyLoop {
   #schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#options.clock.nextTurn(() => {
+    const { clock } = this.#options;
+    const pausedMs = clock.monotonicMs();
+    clock.nextTurn(() => {
       this.#scheduled = false;
-      this.#run();
+      this.#run(Math.max(sliceMs, Math.min((clock.monotonicMs() - pausedMs) / 2, busySliceMsMax)));
     });
   }
 }
