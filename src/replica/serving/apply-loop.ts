@@ -10,8 +10,8 @@ const noCommands = new Uint8Array(0);
 /** Time for applying in one turn of the event loop, ms. The rest follows in the next turn. */
 const sliceMs = 8;
 /**
- * While entries wait, a slice may take half as long as the rest of the turn, up to this time. Otherwise a member that is
- * busy with calls would never catch up, although these calls wait for just that.
+ * While entries wait, a slice may take half as long as the rest of the turn, up to this time. Otherwise a member that
+ * is busy with calls would never catch up, although these calls wait for just that.
  */
 const busySliceMsMax = 100;
 
