@@ -15,8 +15,8 @@ import type { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 import { Turn } from './turn.ts';
 
-const unitMs = new Map(Object.entries({ H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 }));
-const timeoutDigitsMax = 8;
+const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
+const timeoutForm = /^\d{1,8}[HMSmun]$/;
 /** Of a path that an error repeats. */
 const shownUnitsMax = 256;
 
@@ -101,10 +101,10 @@ export class WireServer implements Wire {
     }
     let deadlineMs = Infinity;
     if (timeout !== undefined) {
-      const ms = msOf(timeout);
-      if (ms === undefined) {
+      if (!timeoutForm.test(timeout)) {
         return this.#refuse(stream, { code: status.INTERNAL, message: 'grpc-timeout is not 1 to 8 digits and a unit' });
       }
+      const ms = Math.floor(Number.parseInt(timeout, 10) * (unitMs[timeout.slice(-1)] as number));
       deadlineMs = this.#clock.wallMs() + ms;
       stream.deadlineMs = stream.openedMs + ms;
     }
@@ -114,20 +114,6 @@ export class WireServer implements Wire {
   #refuse(stream: Stream, { code, message }: StreamRefusal): void {
     stream.finish(Buffer.concat([this.#answers.trailers({ code, details: message }, true), acceptedEncoding]));
   }
-}
-
-/** Undefined: it is not 1 to 8 digits and a unit. */
-function msOf(timeout: string): number | undefined {
-  const digits = timeout.length - 1;
-  if (digits < 1 || digits > timeoutDigitsMax) return undefined;
-  let count = 0;
-  for (let at = 0; at < digits; at++) {
-    const digit = timeout.charCodeAt(at) - 0x30;
-    if (digit < 0 || digit > 9) return undefined;
-    count = count * 10 + digit;
-  }
-  const ms = unitMs.get(timeout.charAt(digits));
-  return ms && Math.floor(count * ms);
 }
 
 /** After the request: curl and browsers take an earlier end for an error. */
