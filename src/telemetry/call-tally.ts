@@ -1,6 +1,6 @@
 import type { Counter, Histogram } from 'prom-client';
 
-/** So many calls wait at most until the metrics get them. */
+/** The largest batch. */
 const untoldMax = 512;
 
 interface Untold {

@@ -91,7 +91,7 @@ export class WireConnection {
     output.word(frameTypes.windowUpdate, 0, receiveWindowBytes - windowBytesFirst);
     socket.on('data', (chunk) => this.#read(chunk));
     socket.on('end', () => {
-      // A program may send its last words and exit.
+      // A client may send a request and exit at once.
       this.#streams.deliver();
       this.#end();
     });

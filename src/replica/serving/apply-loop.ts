@@ -7,11 +7,11 @@ import type { ApplyOutcome, ChangeEvent, SessionChange } from '../../state-machi
 
 const noCommands = new Uint8Array(0);
 
-/** Time for applying in one turn of the event loop, ms. The rest follows in the next turn. */
+/** The usual time for applying in one turn of the event loop, ms. The rest follows in the next turn. */
 const sliceMs = 8;
 /**
  * While entries wait, a slice may take half as long as the rest of the turn, up to this time. Otherwise a member that
- * is busy with calls would never catch up, although these calls wait for just that.
+ * is busy with calls would never catch up, and its calls would time out.
  */
 const busySliceMsMax = 100;
 
