@@ -48,6 +48,8 @@ export interface RunOptions {
   readonly version: string;
   /** Where the member answers as at `listen.web` too. */
   readonly furtherWeb?: HostPort;
+  /** Called right before the member listens for clients and peers. */
+  readonly releasePorts?: () => Promise<void>;
   /** Called once the member serves: addresses as `host:port`. */
   readonly onReady?: (info: ReadyInfo) => void;
   /** If present, an empty directory joins a running cluster instead of forming a new one. */
@@ -191,6 +193,7 @@ class MemberRun {
     });
     this.#listening = this.#startListeners(member);
     const addresses = await this.#listening;
+    await this.#options.releasePorts?.();
     if (this.#stopping) return;
     this.#watchHealth(member);
     await member.start();

@@ -15,6 +15,8 @@ const devMember = '127.0.0.1:7400';
 const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
 const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
+/** What a member logs if other tests take the processors. */
+const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
 
 /**
  * Does what a page says, in a directory of its own. Ports that are free stand for those of the page, which others may
@@ -160,7 +162,7 @@ export class Reader {
   }
 
   #shown(output: string): string {
-    let text = output.replaceAll(`${hostname()}-`, 'laptop-');
+    let text = output.replace(slownessWarnings, '').replaceAll(`${hostname()}-`, 'laptop-');
     for (const [port, real] of this.#ports) text = text.replaceAll(real, port);
     return comparable(text);
   }

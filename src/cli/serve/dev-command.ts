@@ -57,7 +57,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     .action(async (flags: DevFlags, command: Command) => {
       startWorkerEarly();
       const context = contextOf(command, io);
-      done(await runDev(context, flags, await takenPorts(flags.port, context)));
+      done(await runDev(context, flags, await (flags.port === 0 ? anyPorts() : portsFrom(flags.port, context))));
     });
 }
 
@@ -74,8 +74,9 @@ async function runDev(context: CliContext, { data, otlp = '' }: DevFlags, ports:
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
     const onReady = (info: ReadyInfo): void => tellReady(context, info, config.dataDirectory, temporary !== undefined);
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: loopback, port: ports.consul } };
-    return await runMember(config, { version: packageVersion(), onReady, ...consul });
+    return await runMember(config, { version: packageVersion(), onReady, releasePorts: ports.release, ...consul });
   } finally {
+    await ports.release();
     // A failed member closes nothing: LevelDB may still write a file into the directory that is being removed.
     if (temporary !== undefined) await rm(temporary, { recursive: true, force: true, maxRetries: 10 });
   }
@@ -156,18 +157,36 @@ interface DevFlags {
 }
 
 interface Ports {
-  /** For clients, peers, HTTP and `listen.web`; undefined: that port is in use. */
+  /** For clients, peers, HTTP and `listen.web`; undefined: that port is in use; 0: any free port. */
   readonly row: readonly [number, number, number, number | undefined];
   /** Undefined: it is in use, or another member may want it. */
   readonly consul: number | undefined;
   /** Undefined: it is in use. 0: any free port. */
   readonly dns: number | undefined;
+  /** Frees the ports that this process holds for the member. */
+  readonly release: () => Promise<void>;
+}
+
+/**
+ * The member must know its ports for clients and peers before it listens. They stay taken until then, or the system
+ * could give them to somebody else.
+ */
+async function anyPorts(): Promise<Ports> {
+  const [client, peer] = await Promise.all([probe(0), probe(0)]);
+  const release = async (): Promise<void> => void (await Promise.all([client?.release(), peer?.release()]));
+  if (client !== undefined && peer !== undefined) {
+    return { row: [client.port, peer.port, 0, 0], consul: undefined, dns: 0, release };
+  }
+  await release();
+  throw new CliError(exitCodes.other, `${loopback}: no port is free`, 'name one with --port', {
+    reason: 'PORT_IN_USE',
+  });
 }
 
 /** Checks the ports first: a member that cannot listen reports it late and less clearly. */
-async function takenPorts(first: number, { output }: CliContext): Promise<Ports> {
-  const wanted = first === 0 ? [0, 0, 0] : [first, first + 1, first + 2];
-  const wantedWeb = first === 0 || first === devPortMax ? 0 : first + 3;
+async function portsFrom(first: number, { output }: CliContext): Promise<Ports> {
+  const wanted = [first, first + 1, first + 2];
+  const wantedWeb = first === devPortMax ? 0 : first + 3;
   // Who chooses the ports may run several members, or Consul itself.
   const wantedConsul = first === devPort ? [consulPort] : [];
   const probes = await Promise.all([...wanted, wantedWeb, ...wantedConsul].map(probe));
@@ -183,6 +202,7 @@ async function takenPorts(first: number, { output }: CliContext): Promise<Ports>
       row: [client.port, peer.port, http.port, web?.port],
       consul: consul?.port,
       dns: await takenDnsPort(first, output),
+      release: () => Promise.resolve(),
     };
   }
   const busy = wanted.filter((_, i) => probes[i] === undefined);
@@ -213,7 +233,7 @@ interface Probe {
 
 function probe(port: number): Promise<Probe | undefined> {
   return new Promise((resolveProbe) => {
-    const server = createServer();
+    const server = createServer((socket) => socket.destroy());
     server.once('error', () => resolveProbe(undefined));
     server.listen({ host: loopback, port }, () => {
       const release = (): Promise<void> => new Promise((released) => server.close(() => released()));

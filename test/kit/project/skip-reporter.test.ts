@@ -54,9 +54,10 @@ describe('SkipReporter', () => {
     expect(run(test, '').stderr).toContain('a > b: its suite failed: no leader');
   });
 
-  it('names each test that failed', () => {
+  it('names each test that failed, and why', () => {
     const { stderr } = run("it.each(['a', 'b', 'c'])('%s', (name) => expect(name).toBe('b'));", '');
     expect(stderr.match(/^FAILED.*/gm)).toEqual(['FAILED: a.test.ts > a', 'FAILED: a.test.ts > c']);
+    expect(stderr).toContain("FAILED: a.test.ts > c\n  expected 'c' to be 'b'");
   });
 
   it('says nothing when all tests ran', () => {

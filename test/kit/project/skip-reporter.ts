@@ -5,13 +5,15 @@ type Skipped = { readonly name: string; readonly reason: string };
 /**
  * Says at the end of a run how many tests were skipped, which, and why; with `CI=true` (or `1`) any skipped test
  * fails the run. A test skips itself with a reason: `context.skip('needs docker')`. It also names the tests that
- * failed, for those who see only the end of a log.
+ * failed, and why, for those who see only the end of a log.
  */
 export default class SkipReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     for (const { children, relativeModuleId } of modules) {
-      for (const { fullName } of children.allTests('failed')) {
-        process.stderr.write(`FAILED: ${relativeModuleId} > ${fullName}\n`);
+      for (const test of children.allTests('failed')) {
+        const [{ actual = '', message = '' } = {}] = test.result().errors ?? [];
+        const cause = `${message.slice(0, 400)} ${actual.slice(0, 400)}`.replace(/\s+/g, ' ').trim();
+        process.stderr.write(`FAILED: ${relativeModuleId} > ${test.fullName}\n  ${cause}\n`);
       }
     }
     const skipped = modules.flatMap((module) => skippedTests(module));
