@@ -93,8 +93,12 @@ function takeAppend(core: CoreState, append: AppendRequest): void {
   compareHash(append.from, append.prevIndex, prev, append.prevHash);
   takeEntries(core, append.from, append.entries);
   verified(core, last);
-  log.commitTo(Math.min(append.commit, last));
-  acknowledge(core, last);
+  const commit = Math.min(append.commit, last);
+  // The leader only tells how far is committed, and needs no answer. If it does wait for one, it asks again after the
+  // next heartbeat, and then its commit is no news.
+  const onlyCommits = append.entries.length === 0 && commit > log.commit && last <= core.acknowledgedIndex;
+  log.commitTo(commit);
+  if (!onlyCommits) acknowledge(core, last);
 }
 
 /** The message begins below the kept log, where everything is committed and hence equal. */

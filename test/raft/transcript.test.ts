@@ -19,6 +19,7 @@ describe('transcripts', () => {
   it('cover every situation that is listed here', () => {
     expect(readdirSync(folder).sort()).toEqual([
       'check-quorum.txt',
+      'commit-without-answer.txt',
       'conflict-repair.txt',
       'disruptive-rejoiner.txt',
       'election.txt',
