@@ -13,6 +13,7 @@ import {
   unpackForwarded,
 } from './consensus-messages.ts';
 import type { ConsensusEvents, ConsensusPort, ConsensusStatus } from './consensus-port.ts';
+import { onlyAccepts } from './consensus-turn.ts';
 import { toPlainError } from './plain-error.ts';
 import { type Endpoint, ThreadLink } from './thread-link.ts';
 
@@ -73,7 +74,7 @@ export class ConsensusHost {
       onTurn: (turn) => {
         this.#tellFacts();
         if (turn.softState !== undefined) this.#tellStatus();
-        link.tell((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
+        link[onlyAccepts(turn) ? 'tellLater' : 'tell']((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
       },
       onTick: (stalled) => this.#ticked(stalled),
       // The consensus side handles its own stalls.

@@ -42,6 +42,18 @@ export interface ConsensusTurn {
   readonly transfersEnded: readonly TransferEnd[];
 }
 
+/** Whether the turn only says where proposals stand in the log. Nobody needs that before they are committed. */
+export function onlyAccepts(turn: ConsensusTurn): boolean {
+  const { committed, confirmedReads, snapshotsWanted, transfersEnded, voidedReads } = turn;
+  return (
+    turn.softState === undefined &&
+    turn.membership === undefined &&
+    committed.length + confirmedReads.length + voidedReads.length + snapshotsWanted.length + transfersEnded.length ===
+      0 &&
+    turn.proposed.every(({ result }) => result.accepted)
+  );
+}
+
 /** Collects the results of several `Ready` of one turn. */
 export class CollectedTurn {
   proposed: ProposalOutcome[] = [];
