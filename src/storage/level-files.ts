@@ -10,6 +10,9 @@ export type LevelDatabase = Level<Buffer, Buffer>;
 /** LevelDB's memtable and log file, bytes: one flush of 10,000 changes fits without rotating twice. */
 const writeBufferBytes = 8 * 1_024 * 1_024;
 
+/** The state is only read in order. Blocks above LevelDB's 4 KiB compress better, and so make compaction cheaper. */
+const blockBytes = 64 * 1_024;
+
 /** Bytes that one read of an iterator gathers before it returns, whatever the count asked for. */
 export const readBatchBytes = 256 * 1_024;
 
@@ -27,6 +30,7 @@ export async function openLevel(path: string, presence: 'new' | 'existing'): Pro
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     writeBufferSize: writeBufferBytes,
+    blockSize: blockBytes,
   });
   try {
     await database.open({ createIfMissing: presence === 'new', errorIfExists: presence === 'new' });
