@@ -25,14 +25,15 @@ const loneSurrogate = /\p{Surrogate}/u;
  */
 export class WireWriter {
   readonly #bytesMax: number;
-  #buffer: Buffer;
+  #buffer = Buffer.allocUnsafeSlow(256);
+  /** Of `#buffer`: asking it each time costs more than writing a small message. */
+  #memory = this.#buffer.buffer;
   #length = 0;
   /** Where the bodies of the open sub-messages begin, outermost first. */
   readonly #open: number[] = [];
 
   constructor(bytesMax: number = 256 * 1024 * 1024) {
     this.#bytesMax = bytesMax;
-    this.#buffer = Buffer.allocUnsafeSlow(256);
   }
 
   /** Bytes written since the last `finish` or `reset`. */
@@ -188,14 +189,14 @@ export class WireWriter {
   /** What was written so far, without copying: valid until the next call that writes or resets. */
   peek(): Uint8Array {
     assert(this.#open.length === 0, 'peek inside a sub-message');
-    return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset, this.#length);
+    return new Uint8Array(this.#memory, 0, this.#length);
   }
 
   /** Forgets what was written. */
   reset(): void {
     this.#length = 0;
     if (this.#open.length > 0) this.#open.length = 0;
-    if (this.#buffer.length > bytesKeptMax) this.#buffer = Buffer.allocUnsafeSlow(256);
+    if (this.#buffer.length > bytesKeptMax) this.#resize(256);
   }
 
   /** False: the text is not ASCII, and nothing was written. */
@@ -220,9 +221,14 @@ export class WireWriter {
     assert(needed <= this.#bytesMax, () => `message of more than ${this.#bytesMax} bytes`);
     let size = this.#buffer.length;
     while (size < needed) size *= 2;
-    const grown = Buffer.allocUnsafeSlow(size);
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    this.#resize(size);
+  }
+
+  #resize(size: number): void {
+    const resized = Buffer.allocUnsafeSlow(size);
+    this.#buffer.copy(resized, 0, 0, this.#length);
+    this.#buffer = resized;
+    this.#memory = resized.buffer;
   }
 }
 

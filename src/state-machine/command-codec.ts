@@ -116,7 +116,7 @@ function decodeWithIdentity(bytes: Uint8Array): DecodedCommand {
   return decodeStrictly('command', bytes, (reader) => {
     const isGuarded = bytes[0] === commandFormatOfAllowed;
     if (isGuarded) expectFormat(reader, commandFormatOfAllowed);
-    const allowed = isGuarded ? { allowedAt: reader.varint() } : {};
+    const allowedAt = isGuarded ? reader.varint() : undefined;
     const isChosen = bytes[reader.offset] === commandFormatOfChosen;
     expectFormat(reader, isChosen ? commandFormatOfChosen : commandFormat);
     const requestId = reader.sizedString();
@@ -129,7 +129,8 @@ function decodeWithIdentity(bytes: Uint8Array): DecodedCommand {
     const kind = readChoice(reader, kinds, 'command kind');
     assert(isChosen === (kind === 'register-chosen'), () => `command: ${kind} with the format of another`);
     const body = { kind, ...chosen, ...shapeOf(kind).read(reader) } as CommandBody;
-    return { command: { actor, origin, reason, requestId, ...allowed, body }, identity };
+    const command = { actor, origin, reason, requestId, body };
+    return { command: allowedAt === undefined ? command : { ...command, allowedAt }, identity };
   });
 }
 

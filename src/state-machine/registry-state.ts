@@ -7,6 +7,7 @@ import { ApplyTurn, type StateParts } from './apply-turn.ts';
 import { drainTable, drainTableName } from './drain-table.ts';
 import { Catalog } from './catalog.ts';
 import { type DecodedCommand, decodeBatch } from './command-codec.ts';
+import type { Changes } from './dirty-set.ts';
 import { History } from './history.ts';
 import type {
   AppliedEntry,
@@ -196,9 +197,7 @@ export class RegistryState implements Registry {
       stateHash,
       keys: changes.size,
       bytes,
-      *changes() {
-        for (const [key, value] of changes) yield { key, value };
-      },
+      changes: () => listed(changes),
     };
   }
 
@@ -379,4 +378,8 @@ export class RegistryState implements Registry {
     this.#tables.forgetBefore(meta.restored?.revision ?? 0);
     this.#metaFrozen = Uint8Array.from(value);
   }
+}
+
+function* listed(changes: Changes): ReturnType<FrozenChanges['changes']> {
+  for (const [key, value] of changes) yield { key, value };
 }

@@ -96,9 +96,9 @@ export class SessionTable {
 
   /** The next write was applied. */
   written(sessionId: number, result: SessionWritten): void {
-    const record = this.#recordOf(sessionId);
-    assert(result.sequence === record.lastSequence + 1, 'write out of order');
-    this.#put(sessionId, { ...record, lastSequence: result.sequence, result: encodeResult(result) });
+    const { attachment, lastSequence, moreLost } = this.#recordOf(sessionId);
+    assert(result.sequence === lastSequence + 1, 'write out of order');
+    this.#put(sessionId, { attachment, lastSequence: result.sequence, moreLost, result: encodeResult(result) });
   }
 
   hasLost(sessionId: number, name: InstanceName): boolean {
@@ -131,9 +131,10 @@ export class SessionTable {
   /** The session has the instance again, by an explicit start. */
   clearLost(sessionId: number, name: InstanceName): void {
     const lost = this.#lost.get(sessionId);
+    if (lost === undefined) return;
     const text = instanceText(name);
-    const incarnation = lost?.get(text);
-    if (lost === undefined || incarnation === undefined) return;
+    const incarnation = lost.get(text);
+    if (incarnation === undefined) return;
     lost.delete(text);
     if (lost.size === 0) this.#lost.delete(sessionId);
     this.#records.changed(lostKey(sessionId, text), encodeLost(incarnation), undefined);

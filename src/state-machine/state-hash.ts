@@ -12,7 +12,8 @@ export class StateHash {
   /** The sum, highest word first. */
   readonly #sum = new Uint32Array(sha256HeadWords);
   readonly #summand = new Uint32Array(sha256HeadWords);
-  #scratch = Buffer.allocUnsafeSlow(1024);
+  #memory = new ArrayBuffer(1024);
+  #scratch = new Uint8Array(this.#memory);
 
   /** @param key ASCII. */
   add(key: string, value: Uint8Array): void {
@@ -37,9 +38,8 @@ export class StateHash {
   /** 32 hex digits of the sum with one more record, which is not kept. */
   hexWith(key: string, value: Uint8Array): string {
     this.#digest(key, value);
-    const total = Uint32Array.from(this.#sum);
-    addTo(total, this.#summand);
-    return hexOf(total);
+    addTo(this.#summand, this.#sum);
+    return hexOf(this.#summand);
   }
 
   /** The reverse of `hexWith`: takes the sum from `hex`, less one record. */
@@ -54,22 +54,27 @@ export class StateHash {
     const valueAt = keyLengthBytes + key.length;
     const isLong = value.length > copiedBytesMax;
     const length = isLong ? valueAt : valueAt + value.length;
-    if (length > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(length);
-    this.#scratch.writeUInt32BE(key.length, 0);
-    this.#scratch.write(key, keyLengthBytes, 'latin1');
+    if (length > this.#scratch.length) this.#scratch = new Uint8Array((this.#memory = new ArrayBuffer(length)));
+    const scratch = this.#scratch;
+    // For texts as short as keys, loops cost less than the calls of Buffer.
+    for (let at = 0; at < keyLengthBytes; at += 1) scratch[at] = key.length >>> (8 * (keyLengthBytes - 1 - at));
+    for (let at = 0; at < key.length; at += 1) scratch[keyLengthBytes + at] = key.charCodeAt(at);
+    const copied = new Uint8Array(this.#memory, 0, length);
     if (isLong) {
-      sha256HeadOf(this.#scratch.subarray(0, length), value, this.#summand);
+      sha256HeadOf(copied, value, this.#summand);
       return;
     }
-    this.#scratch.set(value, valueAt);
-    sha256Head(this.#scratch.subarray(0, length), this.#summand);
+    scratch.set(value, valueAt);
+    sha256Head(copied, this.#summand);
   }
 }
 
 const one = Uint32Array.of(0, 0, 0, 1);
+const sumBytes = Buffer.alloc(4 * sha256HeadWords);
 
 function hexOf(sum: Uint32Array): string {
-  return Array.from(sum, (word) => word.toString(16).padStart(8, '0')).join('');
+  for (let word = 0; word < sha256HeadWords; word += 1) sumBytes.writeUInt32BE(sum[word] as number, 4 * word);
+  return sumBytes.toString('hex');
 }
 
 /** Adds mod 2^128, from the lowest word up. */

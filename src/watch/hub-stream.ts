@@ -149,10 +149,10 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     this.#hub.later(this);
   }
 
-  deliver(watch: HubWatch, batches: readonly DeltaBatch[]): void {
+  deliver(watch: HubWatch, batches: readonly DeltaBatch[], nowMs: number): void {
     for (const batch of batches) {
       if (watch.phase !== 'live') return;
-      this.#deliverBatch(watch, batch);
+      this.#deliverBatch(watch, batch, nowMs);
     }
   }
 
@@ -206,8 +206,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     }
   }
 
-  #deliverBatch(watch: HubWatch, batch: DeltaBatch): void {
-    const { logs } = this.#hub;
+  #deliverBatch(watch: HubWatch, batch: DeltaBatch, nowMs: number): void {
     const direct = this.#writable && !watch.queued;
     if (!(direct && batch.parts === 1) && !this.#hasRoom(batch, batch.bytes)) {
       this.#fallBehind(watch);
@@ -216,7 +215,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     const from = watch.sentTo;
     const coveredBefore = watch.coveredTo;
     watch.sentTo = watch.coveredTo = batch.to;
-    watch.sentMs = this.#hub.nowMs();
+    watch.sentMs = nowMs;
     let sent = 0;
     if (direct) {
       for (const response of batch.responses(watch.spec.watchId, from)) {
@@ -232,6 +231,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     }
     if (!watch.hasUnbegun) {
       // From here on, the watch may need the change log.
+      const { logs } = this.#hub;
       const told = sent > 0 ? batch.to : Math.max(coveredBefore, logs.notedTo);
       watch.neededFrom = Math.max(watch.neededFrom, told);
       logs.need(watch, watch.spec);

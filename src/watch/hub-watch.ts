@@ -19,7 +19,7 @@ export interface WatchOwner {
   /** The watch has something to send. The stream only records it. */
   watchReady(watch: HubWatch): void;
   /** Passes the changes of a turn to a live watch. Watches share the batches. */
-  deliver(watch: HubWatch, batches: readonly DeltaBatch[]): void;
+  deliver(watch: HubWatch, batches: readonly DeltaBatch[], nowMs: number): void;
   /** A progress mark is due. Returns false if the watch has ended. */
   mark(watch: HubWatch): boolean;
 }

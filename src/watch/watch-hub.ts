@@ -231,17 +231,18 @@ export class WatchHub {
   #deliver(group: WatchGroup, events: readonly JudgedEvent[]): void {
     const batches = this.#encode(events, this.#served);
     const firstRevision = events[0]?.event.revision ?? 0;
+    const nowMs = this.#options.clock.monotonicMs();
     for (const watch of group.live) {
-      if (watch.coveredTo < firstRevision) watch.owner.deliver(watch, batches);
-      else this.#deliverRest(watch, events);
+      if (watch.coveredTo < firstRevision) watch.owner.deliver(watch, batches, nowMs);
+      else this.#deliverRest(watch, events, nowMs);
     }
     for (const batch of batches) batch.forgetResponses();
   }
 
   /** The watch began when the state was ahead of the turns. It gets only the events that it has not seen. */
-  #deliverRest(watch: HubWatch, events: readonly JudgedEvent[]): void {
+  #deliverRest(watch: HubWatch, events: readonly JudgedEvent[], nowMs: number): void {
     const rest = events.filter(({ event }) => event.revision > watch.coveredTo);
-    if (rest.length > 0) watch.owner.deliver(watch, this.#encode(rest, this.#served));
+    if (rest.length > 0) watch.owner.deliver(watch, this.#encode(rest, this.#served), nowMs);
   }
 
   #encode(events: readonly JudgedEvent[], to: number): DeltaBatch[] {

@@ -11,8 +11,8 @@ export default class SkipReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     for (const { children, relativeModuleId } of modules) {
       for (const test of children.allTests('failed')) {
-        const [{ actual = '', message = '' } = {}] = test.result().errors ?? [];
-        const cause = `${message.slice(0, 400)} ${actual.slice(0, 400)}`.replace(/\s+/g, ' ').trim();
+        const [error] = test.result().errors ?? [];
+        const cause = [error?.message, error?.actual].map((text) => text?.slice(0, 400).replace(/\s+/g, ' ')).join(' ');
         process.stderr.write(`FAILED: ${relativeModuleId} > ${test.fullName}\n  ${cause}\n`);
       }
     }
