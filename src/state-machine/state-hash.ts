@@ -12,8 +12,7 @@ export class StateHash {
   /** The sum, highest word first. */
   readonly #sum = new Uint32Array(sha256HeadWords);
   readonly #summand = new Uint32Array(sha256HeadWords);
-  #memory = new ArrayBuffer(1024);
-  #scratch = new Uint8Array(this.#memory);
+  #scratch = Buffer.allocUnsafeSlow(1024);
 
   /** @param key ASCII. */
   add(key: string, value: Uint8Array): void {
@@ -54,18 +53,15 @@ export class StateHash {
     const valueAt = keyLengthBytes + key.length;
     const isLong = value.length > copiedBytesMax;
     const length = isLong ? valueAt : valueAt + value.length;
-    if (length > this.#scratch.length) this.#scratch = new Uint8Array((this.#memory = new ArrayBuffer(length)));
-    const scratch = this.#scratch;
-    // For texts as short as keys, loops cost less than the calls of Buffer.
-    for (let at = 0; at < keyLengthBytes; at += 1) scratch[at] = key.length >>> (8 * (keyLengthBytes - 1 - at));
-    for (let at = 0; at < key.length; at += 1) scratch[keyLengthBytes + at] = key.charCodeAt(at);
-    const copied = new Uint8Array(this.#memory, 0, length);
+    if (length > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(length);
+    this.#scratch.writeUInt32BE(key.length, 0);
+    this.#scratch.write(key, keyLengthBytes, 'latin1');
     if (isLong) {
-      sha256HeadOf(copied, value, this.#summand);
+      sha256HeadOf(this.#scratch.subarray(0, length), value, this.#summand);
       return;
     }
-    scratch.set(value, valueAt);
-    sha256Head(copied, this.#summand);
+    this.#scratch.set(value, valueAt);
+    sha256Head(this.#scratch.subarray(0, length), this.#summand);
   }
 }
 
