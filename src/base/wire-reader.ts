@@ -3,8 +3,6 @@ import type { Uint64, WireType } from './wire-writer.ts';
 const fieldNumberMax = 536_870_911;
 // Both options matter: without `fatal` bad bytes become U+FFFD, without `ignoreBOM` a leading U+FEFF vanishes.
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-/** What `toString('latin1')` calls. It takes any Uint8Array; making a Buffer costs more than a small message. */
-const { latin1Slice } = Buffer.prototype as { latin1Slice: (this: Uint8Array, start: number, end: number) => string };
 
 /**
  * The bytes are not the message that they should be. Whose fault that is only the caller knows: a client's (answer
@@ -30,6 +28,8 @@ export class WireError extends Error {
  */
 export class WireReader {
   readonly #bytes: Uint8Array;
+  /** The same memory; made only where text is read, since making it costs more than reading a small message. */
+  #text: Buffer | undefined;
   readonly #end: number;
   #at: number;
   #field = 0;
@@ -182,7 +182,11 @@ export class WireReader {
     const start = this.#at;
     this.#at = end;
     if (start === end) return '';
-    if (isAscii(this.#bytes, start, end)) return latin1Slice.call(this.#bytes, start, end);
+    if (isAscii(this.#bytes, start, end)) {
+      const bytes = this.#bytes;
+      this.#text ??= Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+      return this.#text.toString('latin1', start, end);
+    }
     try {
       return utf8.decode(this.#bytes.subarray(start, end));
     } catch {

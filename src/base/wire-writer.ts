@@ -28,6 +28,7 @@ export class WireWriter {
   #buffer = Buffer.allocUnsafeSlow(256);
   /** Of `#buffer`: asking it each time costs more than writing a small message. */
   #memory = this.#buffer.buffer;
+  #memoryOffset = this.#buffer.byteOffset;
   #length = 0;
   /** Where the bodies of the open sub-messages begin, outermost first. */
   readonly #open: number[] = [];
@@ -189,7 +190,7 @@ export class WireWriter {
   /** What was written so far, without copying: valid until the next call that writes or resets. */
   peek(): Uint8Array {
     assert(this.#open.length === 0, 'peek inside a sub-message');
-    return new Uint8Array(this.#memory, 0, this.#length);
+    return new Uint8Array(this.#memory, this.#memoryOffset, this.#length);
   }
 
   /** Forgets what was written. */
@@ -229,6 +230,7 @@ export class WireWriter {
     this.#buffer.copy(resized, 0, 0, this.#length);
     this.#buffer = resized;
     this.#memory = resized.buffer;
+    this.#memoryOffset = resized.byteOffset;
   }
 }
 

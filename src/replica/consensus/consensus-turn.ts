@@ -48,8 +48,7 @@ export function onlyAccepts(turn: ConsensusTurn): boolean {
   return (
     turn.softState === undefined &&
     turn.membership === undefined &&
-    committed.length + confirmedReads.length + voidedReads.length + snapshotsWanted.length + transfersEnded.length ===
-      0 &&
+    [committed, confirmedReads, snapshotsWanted, transfersEnded, voidedReads].every((list) => list.length === 0) &&
     turn.proposed.every(({ result }) => result.accepted)
   );
 }
