@@ -26,7 +26,7 @@ const loneSurrogate = /\p{Surrogate}/u;
 export class WireWriter {
   readonly #bytesMax: number;
   #buffer = Buffer.allocUnsafeSlow(256);
-  /** Of `#buffer`: asking it each time costs more than writing a small message. */
+  /** Kept here, because reading `#buffer.buffer` costs more than writing a small message. */
   #memory = this.#buffer.buffer;
   #memoryOffset = this.#buffer.byteOffset;
   #length = 0;

@@ -94,8 +94,8 @@ function takeAppend(core: CoreState, append: AppendRequest): void {
   takeEntries(core, append.from, append.entries);
   verified(core, last);
   const commit = Math.min(append.commit, last);
-  // The leader only tells how far is committed, and needs no answer. If it does wait for one, it asks again after the
-  // next heartbeat, and then its commit is no news.
+  // An append that only raises the commit index needs no answer. A leader that still waits for one asks again after
+  // each heartbeat. This follower answers as soon as such an append raises nothing.
   const onlyCommits = append.entries.length === 0 && commit > log.commit && last <= core.acknowledgedIndex;
   log.commitTo(commit);
   if (!onlyCommits) acknowledge(core, last);
