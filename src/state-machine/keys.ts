@@ -26,7 +26,6 @@ export const historyPrefix = 'f/';
 
 const numberDigits = 14;
 const indexDigits = 4;
-const digitPairs = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 /** Of a record of a table. */
 export const tableIdLengthMax = 1_024;
 /** Of any record. */
@@ -63,7 +62,7 @@ export function requestKey(sequence: number): string {
 }
 
 export function historyKey(revision: number, index: number): string {
-  return `f/${fixedNumber(revision)}/${fixedNumber(index, indexDigits)}`;
+  return `f/${fixedNumber(revision)}/${index.toString(16).padStart(indexDigits, '0')}`;
 }
 
 export function sessionKey(sessionId: number): string {
@@ -175,11 +174,8 @@ function parts(text: string): string[] {
   return text.split('/').map((part) => Buffer.from(part, 'latin1').toString('latin1'));
 }
 
-/** Faster than `toString(16)`, which treats each number as a fraction. */
-function fixedNumber(value: number, digits: number = numberDigits): string {
-  let text = '';
-  for (let rest = value; rest > 0; rest = (rest - (rest & 0xff)) / 256) text = `${digitPairs[rest & 0xff]}${text}`;
-  return text.padStart(digits, '0');
+function fixedNumber(value: number): string {
+  return value.toString(16).padStart(numberDigits, '0');
 }
 
 /** Cuts no parts from the key, since up to half of all records have such a key. */
