@@ -17,6 +17,10 @@ function wakesOf(work: string): { readonly answered: number; readonly silent: nu
     syncBuiltinESMExports();
     const { awaitPool, keepPoolAwake, letPoolRest } = await import(${JSON.stringify(pool)});
     const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+    // On a busy machine a second has fewer of them, for the pool's timers as well.
+    const tenths = async (count) => {
+      for (let passed = 0; passed < count; passed++) await pause(100);
+    };
     ${work}
     process.stdout.write(JSON.stringify({ answered, silent }));`;
   const ended = spawnSync(
@@ -29,16 +33,17 @@ function wakesOf(work: string): { readonly answered: number; readonly silent: nu
 }
 
 it('hands the pool something all the time, and nothing more while four of it are not answered', () => {
-  expect(wakesOf('keepPoolAwake(); await pause(1_000);')).toEqual({ answered: 5, silent: 4 });
+  expect(wakesOf('keepPoolAwake(); await tenths(12);')).toEqual({ answered: 5, silent: 4 });
 });
 
 it('does so at rest as long as somebody waits for the pool', () => {
-  expect(wakesOf('letPoolRest(); await awaitPool(pause(1_000)); ')).toEqual({ answered: 5, silent: 4 });
+  expect(wakesOf('letPoolRest(); await awaitPool(tenths(12));')).toEqual({ answered: 5, silent: 4 });
 });
 
 it('lets a pool rest for which nobody waits', () => {
-  const work = `letPoolRest();
+  const work = `const paused = pause(900);
+    letPoolRest();
     await Promise.allSettled([awaitPool(pause(1)), awaitPool(Promise.reject(new Error('full')))]);
-    await pause(900);`;
+    await paused;`;
   expect(wakesOf(work)).toEqual({ answered: 0, silent: 0 });
 });
