@@ -17,7 +17,7 @@ function wakesOf(work: string): { readonly answered: number; readonly silent: nu
     syncBuiltinESMExports();
     const { awaitPool, keepPoolAwake, letPoolRest } = await import(${JSON.stringify(pool)});
     const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-    // On a busy machine a second has fewer of them, for the pool's timers as well.
+    // A busy machine delays these pauses as much as the pool's timers. One long pause would end too soon.
     const tenths = async (count) => {
       for (let passed = 0; passed < count; passed++) await pause(100);
     };

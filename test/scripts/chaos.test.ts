@@ -21,7 +21,7 @@ it('members survive a full and a failing disk, and lose nothing that was acknowl
       timeout: 280_000,
     });
     expect(run.stderr).toBe('');
-    // First, since the end of a log shows only the beginning of a cause.
+    // Checked first, because the list of failed tests shows only the first 400 characters of a cause.
     expect(run.stdout.match(/(VOID|VIOLATION of \S+): .*/g)?.join('\n') ?? '').toBe('');
     expect(run.error).toBeUndefined();
     expect(run.stdout).toMatch(/^GOOD: 1 runs, 0 violations, 0 void, \d{3,} operations/m);
