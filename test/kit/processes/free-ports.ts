@@ -2,16 +2,9 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 
-/** Below those that systems give to outgoing connections: one that is free now stays so while nobody listens there. */
+/** These ports and their claims lie below the range that systems give to outgoing connections. */
 const portLeast = 15_000;
-const portBelow = 32_000;
-/**
- * Each vitest worker has its own range of ports. Otherwise another worker could take a member's port before the member
- * starts, or while it restarts.
- */
-const shares = 8;
-const shareSize = Math.floor((portBelow - portLeast) / shares);
-const ownLeast = portLeast + (Number(process.env['VITEST_POOL_ID'] ?? 0) % shares) * shareSize;
+const portCount = 8_500;
 
 async function listenerAt(port: number): Promise<Server | undefined> {
   const server = createServer().listen(port, '127.0.0.1');
@@ -24,27 +17,28 @@ async function listenerAt(port: number): Promise<Server | undefined> {
   }
 }
 
-async function listener(): Promise<{ readonly port: number; readonly server: Server }> {
-  for (;;) {
-    const port = randomInt(ownLeast, ownLeast + shareSize);
-    const server = await listenerAt(port);
-    if (server !== undefined) return { port, server };
-  }
+/**
+ * A port looks free before its member starts, and while the member restarts. So this process claims the port: it
+ * listens `portCount` higher until it ends. Every other test sees that claim, in whatever process it runs.
+ */
+async function claim(port: number): Promise<boolean> {
+  if ((await listenerAt(port + portCount))?.unref() === undefined) return false;
+  const probe = await listenerAt(port);
+  if (probe === undefined) return false;
+  await once(probe.close(), 'close');
+  return true;
 }
 
-/** The first of so many ports in a row, all of them free. */
+/** The first of so many free ports in a row on 127.0.0.1. Nobody else gets them while this process lives. */
 export async function freeRow(count: number): Promise<number> {
   for (;;) {
-    const { port, server } = await listener();
-    const further = await Promise.all(Array.from({ length: count - 1 }, (_, i) => listenerAt(port + 1 + i)));
-    for (const each of [server, ...further]) each?.close();
-    if (!further.includes(undefined)) return port;
+    const first = randomInt(portLeast, portLeast + portCount - count + 1);
+    const claimed = await Promise.all(Array.from({ length: count }, (_, i) => claim(first + i)));
+    if (!claimed.includes(false)) return first;
   }
 }
 
-/** Ports of 127.0.0.1 on which nobody listens, each another one. */
-export async function freePorts(count: number): Promise<number[]> {
-  const listeners = await Promise.all(Array.from({ length: count }, listener));
-  await Promise.all(listeners.map(({ server }) => new Promise((resolve) => server.close(resolve))));
-  return listeners.map(({ port }) => port);
+/** Free ports of 127.0.0.1. Nobody else gets them while this process lives. */
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, () => freeRow(1)));
 }
