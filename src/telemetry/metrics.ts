@@ -226,8 +226,11 @@ export class MemberMetrics {
     collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: loopResolutionMs });
     for (const name of ['min', 'max', 'mean', 'p50', 'p90', 'p99']) {
       const lag = this.registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as Gauge;
-      // It is set just before, by the first of these metrics, and holds the time between two looks.
-      Object.assign(lag, { collect: () => lag.dec((loopResolutionMs - lagBaseMs) / 1_000) });
+      const set = lag.set.bind(lag);
+      // prom-client sets the time between two looks. That is about 0 if no look lies between two scrapes.
+      const setLag = (labels: Record<string, string>, seconds: number): void =>
+        set(labels, Math.max(0, seconds - (loopResolutionMs - lagBaseMs) / 1_000));
+      Object.assign(lag, { set: setLag });
     }
   }
 

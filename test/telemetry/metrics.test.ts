@@ -264,14 +264,17 @@ describe('measuredDisk', () => {
 
 describe('LoopMonitor', () => {
   it('leaves the lags of the loop as they are with the defaults of prom-client', async () => {
-    await metrics.text();
-    await new Promise((resolve) => setTimeout(resolve, 5 * loopResolutionMs));
     for (const name of ['min', 'p50']) {
-      const seconds = await valueOf(`nodejs_eventloop_lag_${name}_seconds`);
-      expect(seconds).toBeGreaterThan(0.005);
-      expect(seconds).toBeLessThan(0.09);
-      await new Promise((resolve) => setTimeout(resolve, 3 * loopResolutionMs));
+      // Waits for a quiet moment. Without the correction, no lag would ever be below the resolution.
+      await expect
+        .poll(() => valueOf(`nodejs_eventloop_lag_${name}_seconds`), { interval: 5 * loopResolutionMs })
+        .toSatisfy((seconds: number) => seconds > 0.005 && seconds < 0.09);
     }
+  });
+
+  it('has no negative lag when one scrape follows another at once', async () => {
+    await metrics.text();
+    expect(await metrics.text()).not.toMatch(/^nodejs_eventloop_lag\w+ -/m);
   });
 
   it('sees the loop stand still', async () => {
