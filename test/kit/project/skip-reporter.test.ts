@@ -60,6 +60,11 @@ describe('SkipReporter', () => {
     expect(stderr).toContain("FAILED: a.test.ts > c\n  expected 'c' to be 'b'");
   });
 
+  it('goes on after a failure that has no text to compare', () => {
+    const { stderr } = run("it.each(['a', 'b'])('%s', () => expect(2).toBeLessThan(1));", '');
+    expect(stderr).toContain('FAILED: a.test.ts > b\n  expected 2 to be less than 1');
+  });
+
   it('says nothing when all tests ran', () => {
     const { status, stderr } = run("it('runs', () => expect(1).toBe(1));", 'true');
     expect(stderr).not.toMatch(/SKIPPED/);

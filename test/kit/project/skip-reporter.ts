@@ -12,7 +12,9 @@ export default class SkipReporter implements Reporter {
     for (const { children, relativeModuleId } of modules) {
       for (const test of children.allTests('failed')) {
         const [error] = test.result().errors ?? [];
-        const cause = [error?.message, error?.actual].map((text) => text?.slice(0, 400).replace(/\s+/g, ' ')).join(' ');
+        // Despite its type, `actual` may be any value.
+        const texts = [error?.message, error?.actual].filter((text) => typeof text === 'string');
+        const cause = texts.map((text) => text.slice(0, 400).replace(/\s+/g, ' ')).join(' ');
         process.stderr.write(`FAILED: ${relativeModuleId} > ${test.fullName}\n  ${cause}\n`);
       }
     }
