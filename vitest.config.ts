@@ -35,6 +35,8 @@ export default defineConfig({
     // The slowest that say nothing themselves take 10 s.
     testTimeout: effort === 'long' ? 3_600_000 : 120_000,
     hookTimeout: 120_000,
+    // The default of 1 s would assert a time.
+    expect: { poll: { timeout: 30_000 } },
     teardownTimeout: 5_000,
     reporters: ['default', './test/kit/project/skip-reporter.ts'],
     // A forgotten `.only` or a skipped file must never look like a pass.

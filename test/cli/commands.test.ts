@@ -27,6 +27,8 @@ afterEach(() => {
 
 const web = ['register', 'web', '--id', 'web-1', '--endpoint', 'main=http://10.0.0.7:80'] as const;
 const header = { revision: 9, member: 'a' };
+/** A pause that is longer than the time of the command, which thus ends with the first refusal. */
+const tooLateMs = 60_000;
 
 describe('the command line', () => {
   it('prints its version and its help', async () => {
@@ -152,9 +154,9 @@ describe('the command line', () => {
       INTERNAL: exitCodes.other,
     };
     let reason: Reason = 'INTERNAL';
-    await member({ unary: () => ({ reason }) });
+    await member({ unary: () => ({ reason, retryAfterMs: tooLateMs }) });
     for (reason of Object.keys(reasonCodes) as Reason[]) {
-      const { exitCode, stderr } = await cli('discover', 'web', '--timeout', '500ms');
+      const { exitCode, stderr } = await cli('discover', 'web', '--timeout', '30s');
       expect([reason, exitCode]).toEqual([reason, expected[reason] ?? exitCode]);
       expect(`${reason} ${stderr}`).toMatch(/^\w+ error: .+\nnext: .{10}.*\n$/);
     }
@@ -162,8 +164,8 @@ describe('the command line', () => {
 
   it('says of a write whether it may have been applied, and speaks of --stale to reads alone', async () => {
     let reason: Reason = 'NO_LEADER';
-    await member({ unary: () => ({ reason, retryAfterMs: 1 }) });
-    const failed = async (...args: readonly string[]) => (await cli(...args, '--timeout', '500ms')).stderr;
+    await member({ unary: () => ({ reason, retryAfterMs: tooLateMs }) });
+    const failed = async (...args: readonly string[]) => (await cli(...args, '--timeout', '30s')).stderr;
     expect(await failed('discover', 'web')).toContain('--stale works');
     expect(await failed('discover', 'web', '--stale')).not.toContain('--stale works');
     for (const write of [
@@ -177,7 +179,7 @@ describe('the command line', () => {
       expect(refused).not.toMatch(/applied|--stale/);
       expect(await failed(...write, '--output', 'json')).toMatch(/"reason":"NO_LEADER".*"mayHaveApplied":false/);
       reason = 'OUTCOME_UNKNOWN';
-      expect(await failed(...write)).toMatch(/refused: OUTCOME_UNKNOWN .*\nnext: check whether it was applied/);
+      expect(await failed(...write)).toMatch(/refused: OUTCOME_UNKNOWN\nnext: check whether it was applied/);
       expect(await failed(...write, '--output', 'json')).toMatch(/"reason":"OUTCOME_UNKNOWN".*"mayHaveApplied":true/);
     }
   });

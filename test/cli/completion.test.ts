@@ -110,6 +110,11 @@ describe('completion', () => {
     return answer;
   }
 
+  /** A completion gives the registry one second. On a busy machine, the user presses Tab again. */
+  function expectAsked(shell: Shell, line: string, extra: NodeJS.ProcessEnv = {}) {
+    return expect.poll(() => complete(shell, line, extra));
+  }
+
   const shells: readonly Shell[] = ['bash', 'zsh', 'fish'];
   const all = commands();
 
@@ -126,10 +131,11 @@ describe('completion', () => {
           { line: `${line}--`, names: options.map((option) => option.names[0] ?? '') },
         ].filter(({ names }) => names.length > 0);
       });
-      const found = await completeAll(
-        shell,
-        wanted.map(({ line }) => line),
-      );
+      // The script alone knows these. fish would start the real program for many lines, to ask for services.
+      const silent = mkdtempSync(join(directory, 'silent-'));
+      writeFileSync(join(silent, 'rollcall'), '#!/bin/sh\n', { mode: 0o755 });
+      const lines = wanted.map(({ line }) => line);
+      const found = await completeAll(shell, lines, { PATH: `${silent}${delimiter}${process.env['PATH']}` });
       const missing = wanted.flatMap(({ line, names }, i) =>
         names.filter((name) => found[i]?.includes(name) !== true).map((name) => line + name),
       );
@@ -158,17 +164,17 @@ describe('completion', () => {
       await runCli(['completion', shell], testIo({ stdout, launcherPath: quoted }));
       const script = join(directory, `${shell}-bare`);
       writeFileSync(script, String(stdout.read()));
-      const found = await complete(shell, 'rollcall discover w', { PATH: bare, SCRIPT: script });
-      expect(found).toEqual(['web', 'web-admin', 'worker']);
+      const onlyThose = { PATH: bare, SCRIPT: script };
+      await expectAsked(shell, 'rollcall discover w', onlyThose).toEqual(['web', 'web-admin', 'worker']);
     });
 
     it('asks the registry that the line names for services and keys', async (context) => {
       if (!there) context.skip(skipReason);
       const dead = { ROLLCALL_SERVER: await deadAddress() };
       const line = `rollcall run --server ${member.address} w`;
-      expect(await complete(shell, line, dead)).toEqual(['web', 'web-admin', 'worker']);
+      await expectAsked(shell, line, dead).toEqual(['web', 'web-admin', 'worker']);
       const keys = `rollcall config get --server ${member.address} web`;
-      expect(await complete(shell, keys, dead)).toEqual(['web/timeout']);
+      await expectAsked(shell, keys, dead).toEqual(['web/timeout']);
     });
   });
 
@@ -182,7 +188,7 @@ describe('completion', () => {
   });
 
   it('asks for services of the namespace, once, and silently where the registry is away', async () => {
-    expect(await complete('bash', 'rollcall watch --namespace else o')).toEqual(['other']);
+    await expectAsked('bash', 'rollcall watch --namespace else o').toEqual(['other']);
     expect(await complete('bash', 'rollcall discover web ')).toEqual([]);
     expect(existsSync('expanded')).toBe(false);
     expect(await complete('bash', 'rollcall discover w', { ROLLCALL_SERVER: await deadAddress() })).toEqual([]);

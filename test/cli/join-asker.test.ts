@@ -19,13 +19,13 @@ afterEach(() => {
   for (const member of members.splice(0)) member.kill();
 });
 
-async function setUp(unary: Behaviour['unary'] & object, learner = false) {
+async function setUp(unary: Behaviour['unary'] & object, { learner = false, callTimeoutMs = 30_000 } = {}) {
   const member = await FakeMember.start({ unary });
   members.push(member);
   const troubles: string[] = [];
   const servers = [await deadAddress(), member.address];
   const onTrouble = (text: string): void => void troubles.push(text);
-  const client = { callTimeoutMs: 1_000, spread: false };
+  const client = { callTimeoutMs, spread: false };
   const asker = new JoinAsker({ servers, learner, onTrouble, client });
   askers.push(asker);
   return { member, asker, troubles };
@@ -59,19 +59,21 @@ describe('a member that is to join', () => {
   });
 
   it('says so where it stays a learner', async () => {
-    const { member, asker } = await setUp(taken, true);
+    const { member, asker } = await setUp(taken, { learner: true });
     await asker.ask('d:7401');
     expect(v1.AddMemberRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0)).learnerOnly).toBe(true);
   });
 
   it('is asked for until it is taken in, and what is in the way is told once', async () => {
-    let answer: Answer = { reason: 'CHANGE_UNDER_WAY', retryAfterMs: 5 };
-    const { asker, troubles, member } = await setUp(() => answer);
+    // Each call ends with its first refusal. The deadline could cut a further attempt short, which is another trouble.
+    const retryAfterMs = 2_000;
+    let answer: Answer = { reason: 'CHANGE_UNDER_WAY', retryAfterMs };
+    const { asker, troubles, member } = await setUp(() => answer, { callTimeoutMs: retryAfterMs });
     const asked = asker.ask('d:7401');
     await until(() => troubles.length > 0, 'the time of a call is over');
     const before = member.seen.length;
     await until(() => member.seen.length > before + 1, 'it goes on');
-    answer = { reason: 'NO_LEADER', retryAfterMs: 5 };
+    answer = { reason: 'NO_LEADER', retryAfterMs };
     await until(() => troubles.length > 1, 'it is something else now');
     // The leader cannot reach who has just begun to listen.
     answer = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'unreachable' } };
@@ -93,7 +95,7 @@ describe('a member that is to join', () => {
     const { port } = http.address() as AddressInfo;
     const troubles: string[] = [];
     const onTrouble = (text: string): void => void troubles.push(text);
-    const client = { callTimeoutMs: 200 };
+    const client = { callTimeoutMs: 2_000 };
     const asker = new JoinAsker({ servers: [`127.0.0.1:${port}`], learner: false, onTrouble, client });
     askers.push(asker);
     const asked = asker.ask('d:7401').catch(() => undefined);
@@ -118,12 +120,12 @@ describe('a member that is to join', () => {
   });
 
   it('is told that what answers is no member', async () => {
-    const { asker } = await setUp(() => ({ reason: 'UNKNOWN_METHOD' }));
+    const { asker } = await setUp(() => ({ reason: 'UNKNOWN_METHOD' }), { callTimeoutMs: 2_000 });
     await expect(asker.ask('d:7401')).rejects.toThrow(/; name the client addresses of members/);
   });
 
   it('is asked for no longer once nobody waits', async () => {
-    const { asker, troubles } = await setUp(() => ({ reason: 'NO_LEADER', retryAfterMs: 5_000 }));
+    const { asker, troubles } = await setUp(() => ({ reason: 'NO_LEADER', retryAfterMs: 60_000 }));
     const asked = asker.ask('d:7401').catch((thrown: unknown) => thrown);
     await until(() => troubles.length > 0, 'it waits');
     asker.close();

@@ -184,9 +184,9 @@ describe('cluster add, promote, remove', () => {
     ['NO_LEADER', exitCodes.unavailable, '`rollcall cluster status`'],
     ['OUTCOME_UNKNOWN', exitCodes.unavailable, 'check whether it was done: `rollcall cluster members`'],
   ])('ends as %s says', async (reason, exitCode, hint) => {
-    const retry = reason === 'QUORUM_AT_RISK' ? {} : { retryAfterMs: 400 };
+    const retry = reason === 'QUORUM_AT_RISK' ? {} : { retryAfterMs: 60_000 };
     admin.refusals.push(new RollcallError(reason, 'not so', retry));
-    const { exitCode: ended, stderr } = await cluster('remove', 'c', '--timeout', '300ms');
+    const { exitCode: ended, stderr } = await cluster('remove', 'c', '--timeout', '30s');
     expect([ended, stderr]).toEqual([exitCode, expect.stringContaining(hint)]);
     expect(lines(stderr)).toHaveLength(2);
   });
@@ -286,11 +286,11 @@ describe('cluster replace', () => {
     behind(4_999);
     const always = Array.from({ length: 100 }, () => refused('not-caught-up'));
     admin.refusals.push(...always);
-    const late = await cluster('replace', 'c', 'd', '--timeout', '300ms');
+    const late = await cluster('replace', 'c', 'd', '--timeout', '2s');
     expect(late.exitCode).toBe(exitCodes.timeout);
     expect(lines(late.stderr)).toEqual([
       'waiting for d to catch up: 1 entry behind',
-      'error: d has not caught up within 300ms; c was not replaced',
+      'error: d has not caught up within 2s; c was not replaced',
       expect.stringMatching(/^next: see how far it is: `rollcall cluster status`/),
     ]);
     const run = startCli('cluster', 'replace', 'c', 'd');

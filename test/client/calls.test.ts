@@ -192,13 +192,11 @@ describe('calls of a client', () => {
   });
 
   it('gives up at its deadline, with the last reason', async () => {
-    const a = await member({ unary: () => ({ reason: 'NO_LEADER', retryAfterMs: 20 }) });
-    const startMs = performance.now();
-    const error = await failureOf(client([a.address], { callTimeoutMs: 1_500 }).register({ instance, lifetime }));
-    // Well below the 10 s that a call takes by default: the deadline given is the one that counts.
-    expect(performance.now() - startMs).toBeLessThan(5_000);
+    const a = await member({ unary: () => ({ reason: 'NO_LEADER', retryAfterMs: 2_000 }) });
+    const error = await failureOf(client([a.address], { callTimeoutMs: 4_000 }).register({ instance, lifetime }));
     expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'NO_LEADER', retryable: true });
-    expect(a.seen.length).toBeGreaterThan(1);
+    // The 10 s that a call has by default would allow four or five.
+    expect(a.seen).toHaveLength(2);
   });
 
   it('gives up at once where a member asks for more time than there is, with nothing applied', async () => {

@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { ClientOptions } from '../../src/client/client-options.ts';
 import { RollcallClient } from '../../src/client/client.ts';
 import { ClientError } from '../../src/client/client-error.ts';
 import type { Answer, Behaviour } from '../kit/doubles/fake-member.ts';
@@ -13,10 +12,10 @@ afterEach(() => {
   for (const member of members.splice(0)) member.kill();
 });
 
-async function setUp(unary: Behaviour['unary'] & object, options: Partial<ClientOptions> = {}) {
+async function setUp(unary: Behaviour['unary'] & object) {
   const member = await FakeMember.start({ unary });
   members.push(member);
-  const client = new RollcallClient({ servers: member.address, spread: false, callTimeoutMs: 2_000, ...options });
+  const client = new RollcallClient({ servers: member.address, spread: false, callTimeoutMs: 30_000 });
   clients.push(client);
   return { member, cluster: client.cluster };
 }
@@ -82,7 +81,8 @@ describe('orders of a cluster', () => {
     const { member, cluster } = await setUp((_method, _request, n) => (n < 3 ? busy : told()));
     expect(await cluster.removeMember({ memberId: 'c' })).toMatchObject({ index: 7 });
     expect(member.seen).toHaveLength(4);
-    const always = await setUp(() => busy, { callTimeoutMs: 150 });
+    // The last pause is longer than the time that is left.
+    const always = await setUp((_method, _request, n) => (n < 3 ? busy : { ...busy, retryAfterMs: 60_000 }));
     const error = await failureOf(always.cluster.removeMember({ memberId: 'c' }));
     expect([error.reason, error.mayHaveApplied]).toEqual(['CHANGE_UNDER_WAY', false]);
   });

@@ -76,8 +76,9 @@ describe('a gRPC call through the gateway', () => {
 
   it('is cancelled at the instance when its caller gives up, by deadline or by itself', async () => {
     const instance = await service();
-    const gateway = await gatewayTo([instance]);
-    await expect(clientOf(gateway).call('hang', undefined, {}, 200)).rejects.toMatchObject({
+    // The gateway's own limit must not be what ends the calls.
+    const gateway = await gatewayTo([instance], { timeoutMs: 600_000 });
+    await expect(clientOf(gateway).call('hang', undefined, {}, 2_000)).rejects.toMatchObject({
       code: grpc.status.DEADLINE_EXCEEDED,
     });
     await expect.poll(() => instance.cancelled).toBe(1);

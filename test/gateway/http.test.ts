@@ -212,7 +212,7 @@ describe('a call through the gateway', () => {
     const port = await serve((_, response) => {
       if (++calls === 1) response.end('ok');
     });
-    const gateway = await TestGateway.start({ ports: [port], timeoutMs: 300 });
+    const gateway = await TestGateway.start({ ports: [port], timeoutMs: 2_000 });
     const call = () => fetch(`http://127.0.0.1:${gateway.port}/greeter/`);
     expect(await (await call()).text()).toBe('ok');
     expect([(await call()).status, calls]).toEqual([504, 2]);

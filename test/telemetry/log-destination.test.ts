@@ -7,8 +7,9 @@ import { describe, expect, it } from 'vitest';
 
 const script = join(import.meta.dirname, 'stuck-reader.ts');
 
-function run(stderr: 'pipe' | number): ChildProcess {
-  return spawn(process.execPath, ['--import', 'tsx', script], { stdio: ['ignore', 'pipe', stderr] });
+/** @param graceMs How long the process waits for its reader at the end. */
+function run(stderr: 'pipe' | number, graceMs = 200): ChildProcess {
+  return spawn(process.execPath, ['--import', 'tsx', script, `${graceMs}`], { stdio: ['ignore', 'pipe', stderr] });
 }
 
 async function resultOf(child: ChildProcess): Promise<{ code: number | null; lateMs: number; dropped: number }> {
@@ -39,7 +40,7 @@ describe('a log', () => {
   });
 
   it('whose reader reads gets what fits, and the reader gone is no failure', async () => {
-    const reading = run('pipe');
+    const reading = run('pipe', 60_000);
     let bytes = 0;
     reading.stderr?.on('data', (chunk: Buffer) => (bytes += chunk.length));
     const read = await resultOf(reading);
@@ -54,7 +55,7 @@ describe('a log', () => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-log-'));
     try {
       const path = join(folder, 'log');
-      const result = await resultOf(run(openSync(path, 'w')));
+      const result = await resultOf(run(openSync(path, 'w'), 60_000));
       expect(result.code).toBe(0);
       const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
       expect(lines.length).toBeGreaterThan(1_000);

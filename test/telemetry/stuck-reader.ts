@@ -7,11 +7,12 @@ const clock = new SystemClock();
 const log = openLog({ level: 'info', format: 'json', memberId: 'a', clock, descriptor: 2 });
 const filler = 'x'.repeat(1_000);
 const lines = 20_000;
+const graceMs = Number(process.argv[2]);
 for (let i = 0; i < lines; i++) log.logger.info({ i, filler }, 'a line');
 const startedMs = clock.monotonicMs();
 clock.setTimer(50, () => {
   const lateMs = clock.monotonicMs() - startedMs - 50;
-  void log.close(200).then(() => {
+  void log.close(graceMs).then(() => {
     writeSync(1, JSON.stringify({ lateMs, dropped: log.droppedLines() }));
     process.exit(0);
   });

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { TakenCall } from '../../src/base/call-span.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { SpanExport, type TracingSettings } from '../../src/telemetry/span-export.ts';
@@ -79,7 +79,7 @@ describe('the export', () => {
     clock.advance(spanBounds.gatherMs);
     recorded(spanBounds.queuedMax + 7);
     clock.advance(spanBounds.gatherMs);
-    await vi.waitFor(() => expect(collector.requests).toBe(1));
+    await expect.poll(() => collector.requests).toBe(1);
     expect(dropped).toEqual({ rate: 0, queue: 7, collector: 0 });
   });
 
@@ -88,12 +88,12 @@ describe('the export', () => {
     collector.status = 400;
     recorded(3);
     clock.advance(spanBounds.gatherMs);
-    await vi.waitFor(() => expect(failures).toEqual([expect.stringContaining('tracing.endpoint')]));
+    await expect.poll(() => failures).toEqual([expect.stringContaining('tracing.endpoint')]);
     expect([recorded(10), dropped.collector]).toEqual([0, 13]);
     collector.status = 200;
     clock.advance(spanBounds.pauseMs);
     recorded(2);
     clock.advance(spanBounds.gatherMs);
-    await vi.waitFor(() => expect(collector.spans).toHaveLength(2));
+    await expect.poll(() => collector.spans).toHaveLength(2);
   });
 });

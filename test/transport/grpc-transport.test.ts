@@ -312,11 +312,11 @@ describe('a connection', () => {
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), address: `127.0.0.1:${relay.port}` }]);
     b.join([a]);
     await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
-    relay.swallows = true;
+    relay.cut();
     a.beat(b, 1);
     await twin.until('a told', () => a.unreachable.length > 0);
     expect(a.isConnected(b)).toBe(false);
-    relay.swallows = false;
+    relay.mend();
     await twin.until('connected again', () => a.isConnected(b));
     a.beat(b, 2);
     await twin.until('a batch', () => b.rounds(a).length > 0);
@@ -330,10 +330,10 @@ describe('a connection', () => {
     b.join([a]);
     await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
     // As if its machine had lost power: nothing tells a that the stream leads to nobody.
-    relay.swallows = true;
+    relay.cut();
     await b.transport.stop(0);
     await twin.pass(50);
-    relay.swallows = false;
+    relay.mend();
     expect(a.isConnected(b)).toBe(true);
     const next = await member('b', { boot: 4, port: b.port });
     next.join([a]);

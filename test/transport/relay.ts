@@ -1,11 +1,12 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
-/** Passes bytes on to a port, until it is told to swallow them. */
+/** Passes bytes on to a port, until it is cut. */
 export class Relay {
-  swallows = false;
   port = 0;
+  #isCut = false;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  readonly #passing = new Set<Socket>();
 
   constructor(to: number) {
     this.#server = createServer((near) => {
@@ -15,12 +16,13 @@ export class Relay {
         [far, near],
       ] as const) {
         this.#sockets.add(from);
+        if (!this.#isCut) this.#passing.add(from);
         from.on('error', () => {});
         from.on('data', (bytes: Buffer) => {
-          if (!this.swallows) into.write(bytes);
+          if (this.#passing.has(from)) into.write(bytes);
         });
         from.on('close', () => {
-          if (!this.swallows) into.destroy();
+          if (this.#passing.has(from)) into.destroy();
         });
       }
     });
@@ -31,6 +33,17 @@ export class Relay {
     const address = this.#server.address();
     this.port = typeof address === 'object' && address !== null ? address.port : 0;
     return this;
+  }
+
+  /** The open connections stay open, and never pass anything again: no bytes, and not their end. */
+  cut(): void {
+    this.#isCut = true;
+    this.#passing.clear();
+  }
+
+  /** New connections work again. */
+  mend(): void {
+    this.#isCut = false;
   }
 
   stop(): void {

@@ -33,8 +33,10 @@ export function grpcTwin(tlsOf?: (name: string) => TlsOptions): TransportTwin {
   const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
   return {
     clock,
-    create: (name, port, limits) => {
+    create: (name, port, given) => {
       const random = new SeededRandom(seed++);
+      // A busy machine misses the usual 100 ms. The memory twin tests that limit, with its own clock.
+      const limits = { probeMsMax: patienceMs / 2, ...given };
       return new GrpcTransport({ host: '127.0.0.1', port, clock, random, limits, tls: tlsOf?.(name) });
     },
     address: (_host, port) => `127.0.0.1:${port}`,

@@ -1,7 +1,7 @@
 // A raw client with Envoy's proto files, against a real member.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../src/client/client.ts';
 import type { InstanceInput } from '../../src/client/types.ts';
 import { startRegistry, type TestRegistry } from '../../src/testkit/index.ts';
@@ -89,7 +89,7 @@ describe('complete discovery', () => {
     xds.send(endpoints, { resourceNames: ['again'] });
     const { nonce: responseNonce } = await xds.next();
     xds.send(endpoints, { resourceNames: [], responseNonce });
-    await vi.waitFor(async () => expect((await client.listWatchers('again')).watchers).toEqual([]));
+    await expect.poll(async () => (await client.listWatchers('again')).watchers).toEqual([]);
     await register('again', 1);
     await expectSilence(xds);
     xds.send(endpoints, { resourceNames: ['again'], responseNonce });
@@ -109,7 +109,7 @@ describe('complete discovery', () => {
     expect(await behind()).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
     await register('rejected', 2);
     xds.send(endpoints, { resourceNames, responseNonce: (await xds.next()).nonce });
-    await vi.waitFor(async () => expect(await behind()).toEqual([]));
+    await expect.poll(behind).toEqual([]);
   });
 
   it('gives a client that has not answered yet only the last state', async () => {
@@ -129,7 +129,7 @@ describe('complete discovery', () => {
     for (const type of ['RouteConfiguration', 'Listener', endpoints, 'Cluster'] as const) {
       xds.send(type, { resourceNames: ['resumed'], versionInfo });
     }
-    await vi.waitFor(async () => expect((await client.listWatchers('resumed')).watchers).toHaveLength(1));
+    await expect.poll(async () => (await client.listWatchers('resumed')).watchers).toHaveLength(1);
     await register('resumed', 2);
     await sleep(150);
     await register('resumed', 3);
