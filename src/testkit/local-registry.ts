@@ -11,8 +11,8 @@ import type { ExpireOptions, TestRegistry } from './types.ts';
 
 /** Credentials of open streams may expire. */
 const reviewEveryMs = 1_000;
-/** Its callers are gone by then. */
-const stopGraceMs = 1_000;
+/** Its callers are gone by then, so only a slow disk or a busy machine uses this time. After it, `stop` rejects. */
+const stopGraceMs = 30_000;
 
 /** A member in this process, behind a gate. Call `start` once; `stop` also ends a start that has failed. */
 export class LocalRegistry implements TestRegistry {

@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { ClientOptions } from '../../src/client/client-options.ts';
 import { RollcallClient } from '../../src/client/client.ts';
+import { LevelStateStore } from '../../src/storage/level-state-store.ts';
 import { startRegistry, type TestRegistry } from '../../src/testkit/index.ts';
 
 const lifetime = { ttlMs: 60_000 };
@@ -100,4 +102,15 @@ it('runs beside others, and frees its port at the end', async () => {
   const [error] = (await once(connect(Number(port), host), 'error')) as [NodeJS.ErrnoException];
   expect(error.code).toBe('ECONNREFUSED');
   await expect(one.expire({ service: 'web' })).rejects.toThrow('the registry is stopped');
+});
+
+it('stops without an error on a slow disk', async () => {
+  const registry = await startRegistry();
+  const close = vi.spyOn(LevelStateStore.prototype, 'close');
+  close.mockImplementation(async function (this: LevelStateStore) {
+    close.mockRestore();
+    await sleep(2_000);
+    return this.close();
+  });
+  await expect(registry.stop()).resolves.toBeUndefined();
 });
