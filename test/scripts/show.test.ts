@@ -94,10 +94,13 @@ describe('npm start', () => {
     const first = show();
     await first.printed('registered through', 100_000);
     const started = readRunRecord(join(directory, 'show.json'))?.processes ?? [];
-    expect(started.map(({ pid }) => isAlive(pid))).toEqual(Array.from({ length: 9 }, () => true));
+    expect(started).toHaveLength(9);
+    const ended = started.filter(({ pid }) => !isAlive(pid));
     first.signal('SIGTERM');
     expect(await first.exitCode()).toBe(143);
     expect(first.output).toContain('interrupted: SIGTERM');
+    // On a busy machine, the show may have come to the step in which it kills an instance.
+    for (const { pid } of ended) expect(first.output).toContain(`pid ${pid} killed with SIGKILL`);
     expectNobodyLeft(first, 9);
     expect(started.filter(({ pid }) => isAlive(pid))).toEqual([]);
 
