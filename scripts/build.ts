@@ -24,6 +24,7 @@ const programs = {
   'cli/main': 'src/cli/main.ts',
   'cli/member': 'src/cli/main.ts',
   'server/consensus-worker': 'src/server/consensus-worker.ts',
+  'server/reader-worker': 'src/server/reader-worker.ts',
   'base/system-program': 'src/base/system-program.ts',
   'testkit/library': 'src/testkit/index.ts',
 };
@@ -99,7 +100,10 @@ async function bundle(): Promise<readonly Metafile[]> {
     // A command ends after a moment, of which reading a large file would be a part. Only `client.fetch` needs undici.
     await bundleOf(['cli/main'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: 'all' }),
     // V8 keeps the source of a program in memory.
-    await bundleOf(['cli/member', 'server/consensus-worker'], { plugins: [lateModules], minify: 'spaces' }),
+    await bundleOf(['cli/member', 'server/consensus-worker', 'server/reader-worker'], {
+      plugins: [lateModules],
+      minify: 'spaces',
+    }),
     await bundleOf(['base/system-program'], { isProgram: false }),
     // A program that tests has loaded grpc-js already, with the client library.
     await bundleOf(['testkit/library'], { installed: ['@grpc/grpc-js', 'level'], isProgram: false }),

@@ -3,14 +3,19 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, constants, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { executableRoot, readPackageFile } from '../base/system-files.ts';
 
 /** O_TMPFILE of Linux, which Node does not name. */
 const withoutName = constants.O_DIRECTORY | 0o20000000;
 
+/** Tells later threads the name under which the library is loaded. */
+const loadedAs = 'rollcall-level-addon';
+
 function opened(path: string): unknown {
   const addon = { exports: {} };
   process.dlopen(addon, path);
+  setEnvironmentData(loadedAs, path);
   return addon.exports;
 }
 
@@ -38,6 +43,9 @@ function loadNamed(folder: string, library: Buffer): unknown {
 
 /** @throws Error that says what to do. */
 export function loadLevelAddon(): unknown {
+  // The system knows that name without the file. A copy would be unloaded with its thread, while LevelDB's own runs on.
+  const loaded: unknown = getEnvironmentData(loadedAs);
+  if (typeof loaded === 'string') return opened(loaded);
   const library = readPackageFile(`${executableRoot}level.node`);
   // Hardened machines mount the first three with noexec.
   const folders = [tmpdir(), '/dev/shm', '/var/tmp', process.cwd(), dirname(process.execPath)];

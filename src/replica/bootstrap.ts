@@ -174,6 +174,7 @@ export class Bootstrap {
       revision,
       entries,
       ms: clock.monotonicMs() - startMs,
+      threads: recovered.threads ?? 1,
       torn: torn === undefined ? '' : `${torn.file} at byte ${torn.offset}`,
     });
     if (repaired !== undefined) observer.event({ kind: 'record-mended', problem: repaired });

@@ -13,6 +13,8 @@ export type ReplicaEvent =
       readonly revision: number;
       readonly entries: number;
       readonly ms: number;
+      /** That have loaded the state. */
+      readonly threads: number;
       readonly torn: string;
     }
   /** A record on disk was damaged; its second copy was intact. */

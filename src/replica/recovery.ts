@@ -23,6 +23,8 @@ export interface Recovered {
   readonly lost: LostState | undefined;
   /** Set if the state came from the flat file. */
   readonly unchecked?: Unchecked | undefined;
+  /** The threads that have loaded the state. Default: one. */
+  readonly threads?: number;
 }
 
 /**
@@ -54,8 +56,8 @@ export async function recover(
   else if (index < baseIndex) text = `ends at index ${index}, the log begins after ${baseIndex}: a flush was lost`;
   else if (index > lastIndex) text = `ends at index ${index}, what is left of the log at ${lastIndex}`;
   if (opened.problem === undefined && text === undefined) {
-    const { directory, state, unchecked } = opened;
-    return { directory, state, consensus: found, lost: undefined, unchecked };
+    const { directory, state, threads, unchecked } = opened;
+    return { directory, state, consensus: found, lost: undefined, threads, unchecked };
   }
   const problem = opened.problem ?? new StorageError('damaged', 'state', text ?? '');
   // After a bug in this build, the log would lead to the same wrong state.
@@ -74,6 +76,7 @@ type Opened =
       readonly flushed: FlushedState;
       readonly directory: StateDirectory;
       readonly state: Registry;
+      readonly threads: number;
       readonly unchecked: Unchecked | undefined;
       problem?: undefined;
     }
@@ -84,10 +87,12 @@ async function openState(storage: ServingStorage, createState: () => Registry): 
   try {
     directory = await storage.openState();
     const flat = await loadFlat(directory.store, createState);
-    const state = flat?.state ?? (await loadRegistry(directory.store, createState));
+    const ofThread = flat === undefined ? await loadInThread(directory.store, createState) : undefined;
+    const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState));
     // A damaged log may restart after this state, so a power loss must not undo the last flush.
     if (directory.store.mark.index > 0) await directory.store.syncDirectory();
-    return { flushed: flushedIn(directory, false), directory, state, unchecked: flat?.unchecked };
+    const threads = ofThread === undefined ? 1 : 2;
+    return { flushed: flushedIn(directory, false), directory, state, threads, unchecked: flat?.unchecked };
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') {
       await directory?.close();
@@ -107,6 +112,20 @@ function flushedIn({ store, installed }: StateDirectory, isLost: boolean): Flush
 export async function closeRecovered({ directory }: Recovered, consensus: ConsensusPort): Promise<void> {
   const closed = await Promise.allSettled([consensus.close(), directory.close()]);
   for (const result of closed) if (result.status === 'rejected') throw result.reason;
+}
+
+/** As `loadRegistry`, but faster. Undefined: `loadRegistry` must do it, which also reports what is wrong. */
+async function loadInThread(store: StateStore, createState: () => Registry): Promise<Registry | undefined> {
+  const { mark } = store;
+  if (store.readInThread === undefined || mark.index === 0) return undefined;
+  const state = createState();
+  state.beginLoad(mark);
+  if (!(await store.readInThread((key, value) => state.addLoaded(key, value)))) return undefined;
+  try {
+    return state.finishLoad().stateHash === mark.stateHash ? state : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Loads the state from a store and compares its hash with the stored one. */

@@ -25,7 +25,7 @@ export async function readBackupState(path: string): Promise<FormerState & { rea
   });
   for await (const batch of pairs) {
     // Copies: a value that is kept would keep the whole chunk that it came in.
-    for (const { key, value } of batch) if (value !== undefined) registry.addLoaded(key, Uint8Array.from(value));
+    for (const { key, value } of batch) if (value !== undefined) registry.addLoaded(key, value);
   }
   registry.finishLoad();
   const { head, mark } = found;

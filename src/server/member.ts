@@ -45,7 +45,8 @@ import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
 import type { TlsPaths } from './tls-files.ts';
-import { hasConsensusThread } from './worker-start.ts';
+import { threadReader } from './reader-thread.ts';
+import { hasThreads } from './worker-start.ts';
 
 /** host and port to listen on; port 0: any free one. */
 export interface ListenAddress {
@@ -121,7 +122,7 @@ export interface MemberOptions
   readonly onDiskWrite: OnDiskWrite;
   /** Called once if consensus has its own thread: whether the system gives that a higher priority. */
   readonly onPriority: (isRaised: boolean) => void;
-  /** Run consensus on its own thread, if possible: see hasConsensusThread. */
+  /** Run consensus on its own thread, if possible: see hasThreads. */
   readonly consensusThread: boolean;
 }
 
@@ -223,7 +224,7 @@ export class Member {
       const disk = measuredDisk(await NodeDisk.open(root, isTemporary), clock, options.onDiskWrite);
       // A restore that was interrupted after it had made everything.
       await takeNewDirectory(disk);
-      const engine = new LevelStateEngine({ disk, root, clock });
+      const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader() });
       const storage = await openServingStorage({ clock, disk, engine });
       const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
       const times = replicaTimes(tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);
@@ -344,7 +345,7 @@ function consensusOf(options: MemberOptions, times: ReplicaTimes, disk: Disk): C
   const { clock, dataDirectory, levels, listenPeer, memberId, onDiskWrite, onPriority, random, segmentBytes } = options;
   const { host, port } = listenPeer;
   const { tls } = options;
-  if (options.consensusThread && hasConsensusThread()) {
+  if (options.consensusThread && hasThreads()) {
     const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
     const ticks = { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax };
     return startConsensusThread({

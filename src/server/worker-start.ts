@@ -11,13 +11,13 @@ let early: Worker | undefined;
  * Whether a thread can be started. Node runs compiled code everywhere, but TypeScript only if it strips types itself: a
  * loader of the main thread, such as tsx on Node 20, does not apply to other threads.
  */
-export function hasConsensusThread(): boolean {
+export function hasThreads(): boolean {
   return compiled || Boolean(Reflect.get(process.features, 'typescript'));
 }
 
 /** Starts the thread that the next member of this process takes. Until then it does not keep the process alive. */
 export function startWorkerEarly(): void {
-  if (!hasConsensusThread()) return;
+  if (!hasThreads()) return;
   early ??= startWorker();
   early.unref();
 }
@@ -30,17 +30,26 @@ export function takeWorker(): Worker {
   return worker;
 }
 
+/** A thread that runs reader-worker.ts on this directory of LevelDB. */
+export function startReaderWorker(path: string): Worker {
+  if (compiled) return startProgram('reader', path);
+  const options = { name: 'reader', workerData: path, execArgv: process.execArgv };
+  return new Worker(new URL('./reader-worker.ts', import.meta.url), options);
+}
+
 function startWorker(): Worker {
-  const name = 'consensus';
-  if (!compiled) {
-    // The options of this process say how to run the sources.
-    return new Worker(new URL('./consensus-worker.ts', import.meta.url), { name, execArgv: process.execArgv });
-  }
+  if (compiled) return startProgram('consensus');
+  // The options of this process say how to run the sources.
+  const options = { name: 'consensus', execArgv: process.execArgv };
+  return new Worker(new URL('./consensus-worker.ts', import.meta.url), options);
+}
+
+function startProgram(name: 'consensus' | 'reader', workerData?: string): Worker {
   // Relative to the parent folder: this module is also bundled into a program in a sibling folder.
-  const program = JSON.stringify(join(import.meta.dirname, '../server/consensus-worker.cjs'));
+  const program = JSON.stringify(join(import.meta.dirname, `../server/${name}-worker.cjs`));
   // As text, since a thread of the executable can `require` no file.
   const source = readPackageFile(join(import.meta.dirname, '../base/system-program.cjs')).toString('latin1');
   const loader = `((module, __filename) => {${source}\nreturn module.exports;})({}, ${program})`;
   // The options of this process are only for the main program.
-  return new Worker(`${loader}.runProgram(${program})`, { name, eval: true, execArgv: [] });
+  return new Worker(`${loader}.runProgram(${program})`, { name, workerData, eval: true, execArgv: [] });
 }

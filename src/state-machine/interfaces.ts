@@ -127,10 +127,10 @@ export interface Registry {
    * Loading from a store: begin, add in key byte order, finish. Only on a new object. Adding throws StorageError
    * 'refused' where the state has a feature level that this build does not support, before it reads any further.
    *
-   * @param knownHash The hash of the records, which is then not computed: the caller must check it in another way. The
-   *   state keeps no memory of the values in such a load, so the caller may reuse it.
+   * @param knownHash The hash of the records, which is then not computed: the caller must check it in another way.
    */
   beginLoad(position: Pick<StatePosition, 'index' | 'term' | 'revision'>, knownHash?: string): void;
+  /** Copies what it keeps of the value, so the caller may reuse that memory. */
   addLoaded(key: string, value: Uint8Array): void;
   finishLoad(): { readonly stateHash: string };
   /** The records that memory holds as they are stored, in order of their prefixes: instances and their history. */

@@ -156,12 +156,11 @@ export class RegistryState implements Registry {
       this.#loadMeta(value);
       return;
     }
-    const isKnown = this.#knownHash !== undefined;
-    if (isKnown) this.#records.counted(key, value);
-    else this.#records.loaded(key, value);
+    if (this.#knownHash === undefined) this.#records.loaded(key, value);
+    else this.#records.counted(key, value);
     // Instances and history are always copied. Other kinds may keep the value.
     const isCopied = parsed.kind === 'instance' || parsed.kind === 'history';
-    this.#load(parsed, isKnown && !isCopied ? Buffer.from(value) : value);
+    this.#load(parsed, isCopied ? value : Buffer.from(value));
   }
 
   finishLoad(): { readonly stateHash: string } {

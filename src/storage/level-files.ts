@@ -40,6 +40,21 @@ export async function openLevel(path: string, presence: 'new' | 'existing'): Pro
   return database;
 }
 
+export async function closeLevel(database: LevelDatabase, path: string): Promise<void> {
+  try {
+    await database.close();
+  } catch (error) {
+    throw levelError(path, 'close', error);
+  }
+}
+
+/** Of the files in a directory. LevelDB may add and remove some meanwhile. */
+export async function bytesOfFiles(path: string): Promise<number> {
+  const names = await attempt(path, 'list', () => readdir(path));
+  const sizes = await Promise.all(names.map((name) => statIfThere(join(path, name))));
+  return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0);
+}
+
 /** The StorageError for what LevelDB threw; one that already is a StorageError passes. */
 export function levelError(path: string, action: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import type { Disk } from './disk.ts';
-import { LevelStagedState, LevelStateStore } from './level-state-store.ts';
+import { LevelStagedState, LevelStateStore, type ThreadReader } from './level-state-store.ts';
 import type { StateEngine, UnsealedState } from './state-engine.ts';
 import type { StateStore } from './state-store.ts';
 
@@ -10,6 +10,7 @@ export interface LevelStateEngineOptions {
   /** The real directory that is the root of `disk`: LevelDB opens its files itself. */
   readonly root: string;
   readonly clock: Clock;
+  readonly reader?: ThreadReader | undefined;
 }
 
 /** States as LevelDB directories. */
@@ -17,15 +18,17 @@ export class LevelStateEngine implements StateEngine {
   readonly #disk: Disk;
   readonly #root: string;
   readonly #clock: Clock;
+  readonly #reader: ThreadReader | undefined;
 
   constructor(options: LevelStateEngineOptions) {
     this.#disk = options.disk;
     this.#root = options.root;
     this.#clock = options.clock;
+    this.#reader = options.reader;
   }
 
   open(path: string): Promise<StateStore> {
-    return LevelStateStore.open(join(this.#root, path), this.#clock);
+    return LevelStateStore.open(join(this.#root, path), this.#clock, this.#reader);
   }
 
   create(path: string): Promise<UnsealedState> {

@@ -6,9 +6,10 @@ import type { HeldRange } from '../state-machine/interfaces.ts';
 import { FailStop } from './fail-stop.ts';
 import { findFlat, removeFlat, writeFlat } from './flat-file.ts';
 import type { LevelDatabase } from './level-files.ts';
-import { levelError, openLevel, readBatchBytes, syncFilesAndDirectory, syncPath } from './level-files.ts';
+import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
+import { syncFilesAndDirectory, syncPath } from './level-files.ts';
 import { firstStateKey, markKey, openValue, sealValue } from './state-envelope.ts';
-import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark } from './state-mark.ts';
+import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark, sameMark } from './state-mark.ts';
 import { takeInSlices } from './state-slices.ts';
 import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore } from './state-store.ts';
 
@@ -19,6 +20,11 @@ type KeyRange = { readonly gte: string; readonly lt?: string };
 const allKeys: KeyRange = { gte: firstStateKey.toString() };
 /** Pairs in one read for the flat file. */
 const flatBatchMax = 1_000;
+/** Of LevelDB's files. With less, a thread takes longer to start than it saves. */
+export const threadBytesMin: number = 2 * 1_024 * 1_024;
+
+/** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
+export type ThreadReader = (path: string, add: (key: string, value: Uint8Array) => void) => Promise<void>;
 
 /**
  * The state in one LevelDB directory. Flushes go one at a time; reads and snapshots may go on beside them. After the
@@ -27,15 +33,23 @@ const flatBatchMax = 1_000;
 export class LevelStateStore implements StateStore {
   readonly flat: FlatState | undefined;
   readonly #path: string;
-  readonly #database: LevelDatabase;
+  #database: LevelDatabase;
   readonly #clock: Clock;
+  readonly #reader: ThreadReader | undefined;
   readonly #stop: FailStop;
   #mark: StateMark;
   #flushing: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string, database: LevelDatabase, clock: Clock, mark: StateMark, flat?: FlatState) {
-    this.flat = flat;
+  private constructor(
+    path: string,
+    database: LevelDatabase,
+    clock: Clock,
+    mark: StateMark,
+    fast: { readonly flat: FlatState | undefined; readonly reader: ThreadReader | undefined },
+  ) {
+    this.flat = fast.flat;
+    this.#reader = fast.reader;
     this.#path = path;
     this.#database = database;
     this.#clock = clock;
@@ -48,14 +62,14 @@ export class LevelStateStore implements StateStore {
    *
    * @throws StorageError 'damaged' where its files or its mark are missing or damaged; nothing is changed or deleted.
    */
-  static async open(path: string, clock: Clock): Promise<LevelStateStore> {
+  static async open(path: string, clock: Clock, reader?: ThreadReader): Promise<LevelStateStore> {
     const flatOf = await findFlat(path);
     const database = await openLevel(path, 'existing');
     try {
       const mark = await readMark(database, path, undefined);
       const flat = flatOf(mark);
       if (flat === undefined) await removeFlat(path);
-      return new LevelStateStore(path, database, clock, mark, flat);
+      return new LevelStateStore(path, database, clock, mark, { flat, reader });
     } catch (error) {
       await database.close();
       throw error;
@@ -68,6 +82,19 @@ export class LevelStateStore implements StateStore {
 
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
     return this.#stop.guardEach(readPairs(this.#database, this.#path, batchMax, undefined));
+  }
+
+  readInThread(add: Parameters<ThreadReader>[1]): Promise<boolean> {
+    return this.#stop.guard(async () => {
+      if (this.#reader === undefined || (await bytesOfFiles(this.#path)) < threadBytesMin) return false;
+      // One thread at a time has the directory open. The lock of the data directory keeps other processes away.
+      await closeLevel(this.#database, this.#path);
+      const [read] = await Promise.allSettled([this.#reader(this.#path, add)]);
+      this.#database = await openLevel(this.#path, 'existing');
+      if (sameMark(await readMark(this.#database, this.#path, undefined), this.#mark))
+        return read.status === 'fulfilled';
+      throw new StorageError('damaged', this.#path, 'has another mark than a moment ago');
+    });
   }
 
   async flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void> {
@@ -132,11 +159,7 @@ export class LevelStateStore implements StateStore {
     this.#stop.fail(new StorageError('refused', this.#path, 'closed'));
     // Whoever called flush hears of its failure; here only its end matters.
     await flushing?.catch(() => undefined);
-    try {
-      await this.#database.close();
-    } catch (error) {
-      throw levelError(this.#path, 'close', error);
-    }
+    await closeLevel(this.#database, this.#path);
   }
 }
 

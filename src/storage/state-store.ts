@@ -42,6 +42,11 @@ export interface StateStore {
   /** The flat file of the last stop, if it is sealed for the state as it was opened. Only LevelDB has one. */
   readonly flat?: FlatState | undefined;
   /**
+   * Hands out all records in byte order of keys, while another thread reads them. A value is valid only during its
+   * call. Nothing else may use the store meanwhile. False: a thread does not pay, or it failed, or `add` threw.
+   */
+  readInThread?(add: (key: string, value: Uint8Array) => void): Promise<boolean>;
+  /**
    * Writes a flat file and closes the store. No flush may be running. After a rejection there is no file, and `close`
    * must still be called.
    *

@@ -2,13 +2,14 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Architecture, canHoldProgram, makeExecutable } from '../../scripts/release/executable.ts';
 import { freePorts } from '../kit/processes/free-ports.ts';
+import { fillLarge } from '../kit/processes/large-state.ts';
 import { endsWithUs, planMembers, ProcessCluster } from '../kit/processes/process-cluster.ts';
 import { makeTls } from '../kit/processes/tls-cluster.ts';
 import { readText, root } from '../kit/project/project.ts';
@@ -95,6 +96,23 @@ describe('the executable', () => {
     expect(await rollcall('config', 'get', 'colour', '--server', cluster.clientAddresses[0] ?? '')).toContain('green');
     await rollcall('snapshot', 'save', 'backup');
     await rollcall('snapshot', 'verify', 'backup');
+  });
+
+  it('loads a large state in two threads after a kill', async () => {
+    const own = mkdtempSync(join(directory, 'large-'));
+    const alone = new ProcessCluster({ directory: own, members: await planMembers(1), launcher: file });
+    onTestFinished(async () => void (await alone.stop()));
+    alone.startAll();
+    await alone.whole(60_000);
+    await fillLarge(alone, 300);
+    // A stop flushes. A kill may leave everything to the log.
+    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+      await alone.kill('a', signal);
+      alone.start('a');
+      await alone.whole(60_000);
+    }
+    expect(alone.logTail('a', 20)).toContain(`"threads":${Math.min(availableParallelism(), 2)}`);
+    for (const status of (await alone.converged(60_000)).values()) expect(Number(status.instances)).toBe(300);
   });
 
   it('serves the web UI, the HTTP API and reflection', async () => {

@@ -1,13 +1,14 @@
-// Real members that stop with a flat file and start from it.
+// Real members that start with a large state: from the flat file after a stop, in two threads after a kill.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Level } from 'level';
 import { afterEach, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
-import { RollcallClient } from '../../src/client/client.ts';
 import { flatName } from '../../src/storage/flat-file.ts';
 import { LevelStateStore } from '../../src/storage/level-state-store.ts';
+import { fillLarge } from '../kit/processes/large-state.ts';
 import { planMembers, ProcessCluster, waitFor } from '../kit/processes/process-cluster.ts';
 
 const instances = 600;
@@ -26,14 +27,7 @@ async function startFilled(members: number): Promise<void> {
   cluster = new ProcessCluster({ directory, members: await planMembers(members) });
   cluster.startAll();
   await cluster.leader(60_000);
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
-  const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 1 }];
-  const metadata = { filler: 'x'.repeat(8_000) };
-  for (let i = 0; i < instances; i += 50) {
-    const some = Array.from({ length: 50 }, (_, at) => ({ service: 'web', id: `web-${i + at}`, endpoints, metadata }));
-    await client.batchRegister({ instances: some, lifetime: { persistent: true } });
-  }
-  client.close();
+  await fillLarge(cluster, instances);
   await cluster.converged(60_000);
 }
 
@@ -91,4 +85,42 @@ it('the only voter ends if its store had lost a record, and its next start repai
   cluster.start('a');
   await expectWhole();
   expect(logOf('a')).toContain(lostText);
+}, 180_000);
+
+/** Stops a member, and leaves its state as a kill does. */
+async function stopWithoutFlat(id: string): Promise<string> {
+  const path = await stop(id);
+  rmSync(join(path, flatName));
+  return path;
+}
+
+function threadsAtLastStart(id: string): number {
+  return Number([...logOf(id).matchAll(/"threads":(\d)/g)].at(-1)?.[1]);
+}
+
+it('without a flat file, two threads load the state, and miss no damage', async () => {
+  await startFilled(3);
+  await stopWithoutFlat('c');
+  cluster.start('c');
+  await expectWhole();
+  expect(threadsAtLastStart('c')).toBe(Math.min(availableParallelism(), 2));
+  expect(logOf('c')).not.toContain(lostText);
+
+  const key = 'c/default/web/web-7';
+  const damages: [string, (level: Level<string, Buffer>) => Promise<void>][] = [
+    // Only the hash shows this one.
+    ['has the hash', (level) => level.del(key)],
+    // The reading thread finds this one.
+    ['its envelope says', async (level) => level.put(key, (await level.get(key)).fill(0, 1, 5))],
+    // The state refuses this one, while the thread has many blocks left.
+    ['records without counters', (level) => level.del('a')],
+  ];
+  for (const [problem, damage] of damages) {
+    const level = new Level<string, Buffer>(await stopWithoutFlat('c'), { valueEncoding: 'buffer' });
+    await damage(level);
+    await level.close();
+    cluster.start('c');
+    await expectWhole();
+    expect(logOf('c')).toContain(problem);
+  }
 }, 180_000);

@@ -1,0 +1,33 @@
+// LevelDB's binding takes as long to hand out a record as the state takes to load it. Two threads do both at once.
+import { on } from 'node:events';
+import { availableParallelism } from 'node:os';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { unpackRecords } from '../storage/flat-blocks.ts';
+import type { ThreadReader } from '../storage/level-state-store.ts';
+import type { FromReader, ToReader } from './reader-worker.ts';
+import { hasThreads, startReaderWorker } from './worker-start.ts';
+
+/** Undefined if there can be no second thread, or no second core runs it. */
+export function threadReader(): ThreadReader | undefined {
+  return hasThreads() && availableParallelism() > 1 ? readInThread : undefined;
+}
+
+async function readInThread(path: string, add: Parameters<ThreadReader>[1]): Promise<void> {
+  const worker = startReaderWorker(path);
+  const ended = new Promise((resolve) => worker.on('error', () => undefined).once('exit', resolve));
+  try {
+    for await (const [message] of on(worker, 'message', { close: ['exit'] }) as AsyncIterable<[FromReader]>) {
+      if (message === 'end') return;
+      // Node hands out messages for as long as they come, and lets nothing else run.
+      await nextTurn();
+      const memory = message.buffer as ArrayBuffer;
+      unpackRecords(Buffer.from(memory, 0, message.length), add);
+      worker.postMessage(memory satisfies ToReader, [memory]);
+    }
+    throw new Error('the thread has ended before the last record');
+  } finally {
+    // Not `terminate`: the thread must close LevelDB.
+    worker.postMessage('stop' satisfies ToReader, []);
+    await ended;
+  }
+}

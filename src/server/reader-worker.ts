@@ -1,0 +1,59 @@
+// The thread that reads LevelDB at a start. reader-thread.ts starts it.
+import { once } from 'node:events';
+import { parentPort, workerData } from 'node:worker_threads';
+import { must } from '../base/assert.ts';
+import { SystemClock } from '../base/system-clock.ts';
+import { BlockPacker, blockHeadBytes } from '../storage/flat-blocks.ts';
+import { LevelStateStore } from '../storage/level-state-store.ts';
+
+/** To the owner: the records of a block, or 'end' after the last one. */
+export type FromReader = Uint8Array | 'end';
+/** To the thread: the memory of a block that is loaded, or 'stop'. */
+export type ToReader = ArrayBuffer | 'stop';
+
+/** Blocks that the owner has yet to load. They bound the memory if the owner is the slower one. */
+const blocksAheadMax = 8;
+const batchMax = 1_000;
+
+const owner = must(parentPort, 'owner of the reading thread');
+const returned: ArrayBuffer[] = [];
+let blocksAhead = 0;
+let isStopped = false;
+
+async function send(block: Buffer): Promise<void> {
+  if (blocksAhead === blocksAheadMax && !isStopped) await once(owner, 'message');
+  const records = block.subarray(blockHeadBytes);
+  let memory = returned.pop();
+  // With room to spare: a block ends with a record of any size.
+  if (memory === undefined || memory.byteLength < records.length) memory = new ArrayBuffer(records.length + 65_536);
+  const copy = new Uint8Array(memory, 0, records.length);
+  copy.set(records);
+  blocksAhead += 1;
+  owner.postMessage(copy satisfies FromReader, [memory]);
+}
+
+async function read(path: string): Promise<void> {
+  const store = await LevelStateStore.open(path, new SystemClock());
+  try {
+    const packer = new BlockPacker();
+    for await (const batch of store.readAll(batchMax)) {
+      if (isStopped) return;
+      for (const { key, value } of batch) if (packer.add(key, must(value, 'stored value'))) await send(packer.take());
+    }
+    if (!packer.isEmpty) await send(packer.take());
+    owner.postMessage('end' satisfies FromReader);
+  } finally {
+    await store.close();
+  }
+}
+
+owner.on('message', (message: ToReader) => {
+  if (message === 'stop') {
+    isStopped = true;
+    return;
+  }
+  blocksAhead -= 1;
+  returned.push(message);
+});
+// A failure ends the thread, and the owner hears of it.
+void read(workerData as string).then(() => owner.close());
