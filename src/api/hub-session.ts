@@ -216,7 +216,7 @@ export class HubSession implements SessionCall {
       bytes += operation.kind === 'deregister' ? operation.reason.length : operation.spec.bytes.length;
     }
     this.#options.slots.addBytes(bytes);
-    this.#writes.push({ ...message, bytes });
+    this.#writes.push({ bytes, ...message });
     this.#work();
   }
 

@@ -38,8 +38,8 @@ export function parseRegister(bytes: Uint8Array, address?: string): RegisterRequ
   checkConditions('', values.if_absent, values.if_incarnation);
   checkRequestId('request_id', values.request_id);
   return {
-    ...specs,
     lifetime,
+    ...specs,
     ifAbsent: values.if_absent,
     ifIncarnation: values.if_incarnation,
     requestId: values.request_id,

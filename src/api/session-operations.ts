@@ -32,7 +32,7 @@ export function resultsOf(
 ): readonly SessionResult[] {
   assertEqual(outcomes.length, operations.length, 'outcomes of a write');
   return outcomes.map((outcome, i) => {
-    if (outcome.status !== 'refused') return { ...outcome, message: '' };
+    if (outcome.status !== 'refused') return { message: '', ...outcome };
     return { ...outcome, message: refusalText(must(operations[i], 'operation'), outcome) };
   });
 }

@@ -130,7 +130,7 @@ function decodeWithIdentity(bytes: Uint8Array): DecodedCommand {
     assert(isChosen === (kind === 'register-chosen'), () => `command: ${kind} with the format of another`);
     const body = { kind, ...chosen, ...shapeOf(kind).read(reader) } as CommandBody;
     const command = { actor, origin, reason, requestId, body };
-    return { command: allowedAt === undefined ? command : { ...command, allowedAt }, identity };
+    return { command: allowedAt === undefined ? command : { allowedAt, ...command }, identity };
   });
 }
 

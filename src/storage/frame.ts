@@ -101,7 +101,7 @@ export class FrameEncoder {
     const pages = pagesFor(payloadBytes);
     assert(pages <= framePagesMax, () => `frame of ${pages} pages, more than ${framePagesMax}`);
     this.#reserve(pages * pageBytes);
-    this.#putHead({ ...head, pages, entryCount: entries.length, payloadBytes });
+    this.#putHead({ pages, entryCount: entries.length, payloadBytes, ...head });
     for (const [position, entry] of entries.entries()) {
       assertEqual(entry.index, head.firstIndex + position, 'index of an entry in a frame');
       this.#putEntry(entry);

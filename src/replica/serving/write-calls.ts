@@ -128,7 +128,7 @@ export class WriteCalls {
         if (outcome.ok) resolve(outcome.result);
         else reject(outcome.error);
       };
-      this.add(encodeCommand(command), 'client', onOutcome, { ...terms, isRepeatable: isRepeatable(command) });
+      this.add(encodeCommand(command), 'client', onOutcome, { isRepeatable: isRepeatable(command), ...terms });
     });
   }
 
@@ -304,7 +304,7 @@ export class WriteCalls {
       const id = this.#nextProposal++;
       this.#proposals.set(id, { calls });
       const commands = calls.map((call) => call.command);
-      this.#options.propose(id, encodeBatch({ ...this.#stamp(), commands }));
+      this.#options.propose(id, encodeBatch({ commands, ...this.#stamp() }));
     }
   }
 
