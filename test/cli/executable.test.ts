@@ -101,7 +101,7 @@ describe('the executable', () => {
   it('loads a large state in two threads after a kill', async () => {
     const own = mkdtempSync(join(directory, 'large-'));
     const alone = new ProcessCluster({ directory: own, members: await planMembers(1), launcher: file });
-    onTestFinished(async () => void (await alone.stop()));
+    onTestFinished(() => alone.stop());
     alone.startAll();
     await alone.whole(60_000);
     await fillLarge(alone, 300);
