@@ -1,4 +1,5 @@
 import { assert, must } from '../base/assert.ts';
+import { StorageError } from '../base/errors.ts';
 import { configuredIdOf, rejoinedId } from '../base/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/entry-log.ts';
@@ -51,7 +52,7 @@ export class Bootstrap {
     onListening(await this.#options.consensus.listen());
     if (!(await this.#takePlace()) || this.#isOver()) return false;
     if (this.recovered === undefined) await this.#recover();
-    return true;
+    return !this.#isOver();
   }
 
   membershipChanged(membership: MembershipRecord): void {
@@ -162,7 +163,15 @@ export class Bootstrap {
     const { clock, consensus, createState, observer, storage } = this.#options;
     const startMs = clock.monotonicMs();
     this.waitingFor = 'its data directory to be read';
-    const recovered = await recover(this.memberId, storage, consensus, createState);
+    // A large state takes longer to load than a stop may take.
+    const stopped = new StorageError('refused', 'state', 'the member stops');
+    const goOn = (): void => {
+      if (this.#isOver()) throw stopped;
+    };
+    const recovered = await recover(this.memberId, storage, consensus, createState, goOn).catch((error: unknown) => {
+      if (error !== stopped) throw error;
+    });
+    if (recovered === undefined) return;
     this.recovered = recovered;
     const { boot, damage, entries, lastIndex, membership, repaired, torn } = recovered.consensus;
     this.membership = membership;

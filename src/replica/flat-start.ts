@@ -49,13 +49,17 @@ export async function leaveFlat(
 export async function loadFlat(
   store: StateStore,
   createState: () => Registry,
+  goOn?: () => void,
 ): Promise<{ readonly state: Registry; readonly unchecked: Unchecked } | undefined> {
   const { flat, mark } = store;
   if (flat === undefined) return undefined;
   const state = createState();
   try {
     state.beginLoad(mark, mark.stateHash);
-    await flat.read((key, value) => state.addLoaded(key, value));
+    await flat.read((key, value) => {
+      goOn?.();
+      state.addLoaded(key, value);
+    });
     if (state.finishLoad().stateHash !== mark.stateHash) return undefined;
   } catch {
     // If the fault is in the state and not in the file, the load from the store reports it.

@@ -31,18 +31,21 @@ export interface Recovered {
  * Opens the state, then the log, then the hard state, since each part checks the next. Loads the state and compares its
  * hash. Increases the boot number durably. A damaged state can be rebuilt from a complete log, or by other members.
  * Rejects with StorageError if the member must not start; then nothing was removed.
+ *
+ * @param goOn Called for each record. It ends the load by throwing a StorageError 'refused'.
  */
 export async function recover(
   memberId: MemberId,
   storage: ServingStorage,
   consensus: ConsensusPort,
   createState: () => Registry,
+  goOn: () => void,
 ): Promise<Recovered> {
   // The other thread reads the log meanwhile. If that thread has ended, `consensus.recover` reports it.
   const reading = consensus.readAhead().catch(() => undefined);
   let opened: Opened;
   try {
-    opened = await openState(storage, createState);
+    opened = await openState(storage, createState, goOn);
   } finally {
     await reading;
   }
@@ -82,13 +85,13 @@ type Opened =
     }
   | { readonly flushed: FlushedState; readonly directory: StateDirectory | undefined; readonly problem: StorageError };
 
-async function openState(storage: ServingStorage, createState: () => Registry): Promise<Opened> {
+async function openState(storage: ServingStorage, createState: () => Registry, goOn: () => void): Promise<Opened> {
   let directory: StateDirectory | undefined;
   try {
     directory = await storage.openState();
-    const flat = await loadFlat(directory.store, createState);
-    const ofThread = flat === undefined ? await loadInThread(directory.store, createState) : undefined;
-    const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState));
+    const flat = await loadFlat(directory.store, createState, goOn);
+    const ofThread = flat === undefined ? await loadInThread(directory.store, createState, goOn) : undefined;
+    const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState, goOn));
     // A damaged log may restart after this state, so a power loss must not undo the last flush.
     if (directory.store.mark.index > 0) await directory.store.syncDirectory();
     const threads = ofThread === undefined ? 1 : 2;
@@ -115,12 +118,20 @@ export async function closeRecovered({ directory }: Recovered, consensus: Consen
 }
 
 /** As `loadRegistry`, but faster. Undefined: `loadRegistry` must do it, which also reports what is wrong. */
-async function loadInThread(store: StateStore, createState: () => Registry): Promise<Registry | undefined> {
+async function loadInThread(
+  store: StateStore,
+  createState: () => Registry,
+  goOn: () => void,
+): Promise<Registry | undefined> {
   const { mark } = store;
   if (store.readInThread === undefined || mark.index === 0) return undefined;
   const state = createState();
   state.beginLoad(mark);
-  if (!(await store.readInThread((key, value) => state.addLoaded(key, value)))) return undefined;
+  const isRead = await store.readInThread((key, value) => {
+    goOn();
+    state.addLoaded(key, value);
+  });
+  if (!isRead) return undefined;
   try {
     return state.finishLoad().stateHash === mark.stateHash ? state : undefined;
   } catch {
@@ -129,13 +140,20 @@ async function loadInThread(store: StateStore, createState: () => Registry): Pro
 }
 
 /** Loads the state from a store and compares its hash with the stored one. */
-export async function loadRegistry(store: StateStore, createState: () => Registry): Promise<Registry> {
+export async function loadRegistry(
+  store: StateStore,
+  createState: () => Registry,
+  goOn?: () => void,
+): Promise<Registry> {
   const state = createState();
   // Nothing was flushed yet, so there is no hash to compare with.
   if (store.mark.index === 0) return state;
   await loadState(store, {
     begin: (mark) => state.beginLoad(mark),
-    add: (key, value) => state.addLoaded(key, value),
+    add: (key, value) => {
+      goOn?.();
+      state.addLoaded(key, value);
+    },
     finish: () => state.finishLoad(),
   });
   return state;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { RollcallError } from '../../src/base/errors.ts';
+import { RegistryState } from '../../src/state-machine/registry-state.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../kit/doubles/memory-cluster.ts';
 
@@ -65,6 +66,35 @@ describe('a serving member', () => {
     // Its port is free: another life could listen there.
     expect(cluster.network.find(leader, 1)).toBeUndefined();
     release();
+  });
+
+  it('loads no further record once it is told to stop, and has them all at its next start', async () => {
+    let onRecord = (): void => undefined;
+    class Counted extends RegistryState {
+      override addLoaded(key: string, value: Uint8Array): void {
+        super.addLoaded(key, value);
+        onRecord();
+      }
+    }
+    const cluster = new MemoryCluster({ ids: ['a'], createState: () => new Counted() });
+    await started(cluster);
+    for (const id of ['one', 'two', 'three']) await cluster.outcome(cluster.register('a', id));
+    const { revision } = cluster.replica('a').status();
+    await cluster.outcome(cluster.replica('a').stop(500));
+    cluster.kill('a');
+    const stops: (() => string)[] = [];
+    onRecord = () => void stops.push(watched(cluster.replica('a').stop(500)));
+    await cluster.start('a');
+    await cluster.run(100);
+    expect(stops.map((outcome) => outcome())).toEqual(['ok undefined']);
+
+    onRecord = () => undefined;
+    cluster.kill('a');
+    await started(cluster);
+    expect(cluster.replica('a').status().revision).toBe(revision);
+    expect(cluster.member('a').fatal).toEqual([]);
+    expect(cluster.member('a').events.map(({ kind }) => kind)).not.toContain('state-lost');
+    await cluster.stop();
   });
 
   it('stops while it forms, and while it recovers, and leaves nothing open or listening', async () => {
