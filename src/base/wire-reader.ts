@@ -176,6 +176,14 @@ export class WireReader {
     return slice;
   }
 
+  /** Passes over length and bytes, without a tag. Returns where the bytes begin. */
+  skipSized(): number {
+    const end = this.#sizedEnd();
+    const start = this.#at;
+    this.#at = end;
+    return start;
+  }
+
   /** Length and UTF-8, without a tag. */
   sizedString(): string {
     const end = this.#sizedEnd();

@@ -56,9 +56,9 @@ export async function loadFlat(
   const state = createState();
   try {
     state.beginLoad(mark, mark.stateHash);
-    await flat.read((key, value) => {
+    await flat.read((bytes, keyAt, valueAt, end) => {
       goOn?.();
-      state.addLoaded(key, value);
+      state.addPacked(bytes, keyAt, valueAt, end);
     });
     if (state.finishLoad().stateHash !== mark.stateHash) return undefined;
   } catch {

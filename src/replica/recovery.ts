@@ -127,9 +127,9 @@ async function loadInThread(
   if (store.readInThread === undefined || mark.index === 0) return undefined;
   const state = createState();
   state.beginLoad(mark);
-  const isRead = await store.readInThread((key, value) => {
+  const isRead = await store.readInThread((bytes, keyAt, valueAt, end) => {
     goOn();
-    state.addLoaded(key, value);
+    state.addPacked(bytes, keyAt, valueAt, end);
   });
   if (!isRead) return undefined;
   try {

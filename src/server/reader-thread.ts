@@ -4,6 +4,7 @@ import { availableParallelism } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { unpackRecords } from '../storage/flat-blocks.ts';
 import type { ThreadReader } from '../storage/level-state-store.ts';
+import type { TakePacked } from '../storage/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
 import { hasThreads, startReaderWorker } from './worker-start.ts';
 
@@ -12,7 +13,7 @@ export function threadReader(): ThreadReader | undefined {
   return hasThreads() && availableParallelism() > 1 ? readInThread : undefined;
 }
 
-async function readInThread(path: string, add: Parameters<ThreadReader>[1]): Promise<void> {
+async function readInThread(path: string, add: TakePacked): Promise<void> {
   const worker = startReaderWorker(path);
   const ended = new Promise((resolve) => worker.on('error', () => undefined).once('exit', resolve));
   try {

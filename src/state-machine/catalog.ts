@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import type { ArenaTable } from './arena-table.ts';
 import { WireWriter } from '../base/wire-writer.ts';
-import type { HeldRange, NamespaceSummary, ServiceSummary } from './interfaces.ts';
+import type { NamespaceSummary, RecordPacker, ServiceSummary } from './interfaces.ts';
 import { instanceKey, serviceKey } from './keys.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import type { ServiceArena } from './service-arena.ts';
@@ -54,7 +54,7 @@ export class Catalog {
    * @param kept The same bytes in memory that is never written again; kept until the change is flushed.
    */
   put(name: InstanceName, view: Uint8Array, kept: Uint8Array, revision: number): ServiceArena {
-    const arena = this.#obtain(name.namespace, name.service);
+    const arena = this.obtain(name.namespace, name.service);
     this.#records.changed(instanceKey(name.namespace, name.service, name.id), arena.get(name.id), kept);
     this.#store(arena, name.id, view);
     arena.modifyRevision = revision;
@@ -74,13 +74,10 @@ export class Catalog {
     if (arena.count === 0) this.#drop(arena);
   }
 
-  /** An instance from the store, in order of keys. */
-  load(name: InstanceName, view: Uint8Array, modifyRevision: number): ServiceArena {
-    const arena = this.#obtain(name.namespace, name.service);
-    arena.append(name.id, view);
+  /** A load has appended an instance to this service. */
+  countLoaded(arena: ServiceArena, modifyRevision: number): void {
     this.#instances += 1;
     if (modifyRevision > arena.modifyRevision) arena.modifyRevision = modifyRevision;
-    return arena;
   }
 
   /** A service's record of its last removal, from the store. */
@@ -96,13 +93,13 @@ export class Catalog {
     if (revision > arena.modifyRevision) arena.modifyRevision = revision;
   }
 
-  /** All instances as they are stored. */
-  *records(): HeldRange['records'] {
+  /** All instances as they are stored: see `HeldRange`. */
+  *pack(packer: RecordPacker): Iterable<void> {
     const arenas = [...this.#namespaces.values()].flatMap(({ services }) => [...services.values()]);
     // Keys are not in the order of names: "a-b/" comes before "a/".
     for (const arena of arenas.sort((one, other) => (one.prefix < other.prefix ? -1 : 1))) {
-      const prefix = instanceKey(arena.namespace, arena.service, '');
-      for (const slot of arena.slots('')) yield { key: prefix + arena.idAt(slot), value: arena.viewAt(slot) };
+      const prefix = Buffer.from(instanceKey(arena.namespace, arena.service, ''), 'latin1');
+      for (const slot of arena.slots('')) if (arena.pack(slot, prefix, packer)) yield;
     }
   }
 
@@ -129,7 +126,8 @@ export class Catalog {
     this.#instances += arena.count - countBefore;
   }
 
-  #obtain(namespaceName: string, service: string): ServiceArena {
+  /** The service, which is added if it is new. The caller must then give it an instance. */
+  obtain(namespaceName: string, service: string): ServiceArena {
     let namespace = this.#namespaces.get(namespaceName);
     if (namespace === undefined) {
       namespace = { services: new Map(), names: new SortedStrings() };

@@ -1,15 +1,16 @@
 import { assert } from '../base/assert.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import { WireWriter } from '../base/wire-writer.ts';
-import { historyKey } from './keys.ts';
-import type { HeldRange, ServiceName } from './interfaces.ts';
+import { historyKey, setHistoryIndex } from './keys.ts';
+import type { RecordPacker, ServiceName } from './interfaces.ts';
 import { LoadedNames, skipInstanceId, skipText } from './loaded-names.ts';
+import { LoadedView } from './loaded-view.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import { RecordQueue } from './record-queue.ts';
 import { SequenceList } from './sequence-list.ts';
 import { decodeStrictly, readChoice, readFlag } from '../base/strict-decode.ts';
 import type { ChangeCause, ChangeEvent, InstanceName, RemovalCause } from './types.ts';
-import { checkedMetaOf, metaOf } from './view-codec.ts';
+import { metaOf } from './view-codec.ts';
 
 const historyFormat = 1;
 /** Who has made the change stands behind the name. */
@@ -55,6 +56,7 @@ export class History {
   /** Sequences of the records by namespace and service. */
   readonly #namespaces = new Map<string, OfNamespace>();
   readonly #loadedNames = new LoadedNames();
+  readonly #loadedView = new LoadedView();
   #floor = 0;
   /** Revisions above the floor that have changed instances: those of other tables do not count. */
   #revisions = 0;
@@ -152,15 +154,18 @@ export class History {
     }
   }
 
-  /** All changes as they are stored. */
-  *records(): HeldRange['records'] {
+  /** All changes as they are stored: see `HeldRange`. */
+  *pack(packer: RecordPacker): Iterable<void> {
+    const key = Buffer.from(historyKey(0, 0), 'latin1');
     let [index, last] = [this.#firstIndex - 1, 0];
     for (let sequence = this.#queue.first; sequence < this.#queue.next; sequence += 1) {
       const value = this.#queue.get(sequence);
       const revision = readRevision(new WireReader(value));
       index = last === 0 || revision === last ? index + 1 : 0;
+      if (revision !== last) key.write(historyKey(revision, 0), 'latin1');
       last = revision;
-      yield { key: historyKey(revision, index), value };
+      setHistoryIndex(key, index);
+      if (packer.addParts(key, value, value.length)) yield;
     }
   }
 
@@ -169,7 +174,8 @@ export class History {
    *
    * @param mayPass There may be revisions that have changed no instance.
    */
-  load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
+  load(revision: number, index: number, bytes: Uint8Array, start: number, end: number, mayPass = false): void {
+    const record = new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
     const service = decodeStrictly('history record', record, (reader) => this.#check(reader, record, revision));
     if (this.#queue.count === 0) {
       // What is there of a revision that has lost its first records is forgotten already.
@@ -207,7 +213,7 @@ export class History {
     assert(found === revision, () => `history: revision ${found} at ${revision}`);
     const kind = readChoice(reader, kinds, 'change');
     const service = this.#loadedNames.read(reader, record);
-    skipInstanceId(reader);
+    skipInstanceId(reader, record);
     if (record[0] === historyFormatOfCause) {
       reader.varint();
       for (let texts = 0; texts < 3; texts += 1) skipText(reader, record);
@@ -217,12 +223,19 @@ export class History {
       skipText(reader, record);
     }
     if (kind === 'delete' || readFlag(reader)) {
-      assert(checkedMetaOf(reader.sized()).modifyRevision < revision, 'history: before from the future');
+      assert(this.#checkView(reader, record) < revision, 'history: before from the future');
     }
     if (kind === 'put') {
-      assert(checkedMetaOf(reader.sized()).modifyRevision === revision, 'history: view of another revision');
+      assert(this.#checkView(reader, record) === revision, 'history: view of another revision');
     }
     return service;
+  }
+
+  /** Checks the view that follows, and returns the revision of its last change. */
+  #checkView(reader: WireReader, record: Uint8Array): number {
+    const start = reader.skipSized();
+    this.#loadedView.check(record, start, reader.offset);
+    return this.#loadedView.modifyRevision;
   }
 
   /** Takes what the writer holds. */

@@ -24,6 +24,8 @@ export const metaKey = 'a';
 export const instancePrefix = 'c/';
 export const historyPrefix = 'f/';
 
+const historyLetter = historyPrefix.charCodeAt(0);
+const slash = 0x2f;
 const numberDigits = 14;
 const indexDigits = 4;
 /** Of a record of a table. */
@@ -63,6 +65,13 @@ export function requestKey(sequence: number): string {
 
 export function historyKey(revision: number, index: number): string {
   return `f/${fixedNumber(revision)}/${index.toString(16).padStart(indexDigits, '0')}`;
+}
+
+/** Changes the index in the bytes of a key of the history. */
+export function setHistoryIndex(key: Uint8Array, index: number): void {
+  for (let digit = 0; digit < indexDigits; digit += 1) {
+    key[key.length - 1 - digit] = '0123456789abcdef'.charCodeAt((index >>> (4 * digit)) & 0xf);
+  }
 }
 
 export function sessionKey(sessionId: number): string {
@@ -154,6 +163,21 @@ export class KeyParser {
     }
     return parsed;
   }
+}
+
+/** What `parseKey` finds in a key of the history that is given as bytes. Undefined: it is none. */
+export function historyPlaceAt(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): { readonly revision: number; readonly index: number } | undefined {
+  const indexAt = start + 3 + numberDigits;
+  if (bytes[start] !== historyLetter || bytes[start + 1] !== slash || bytes[indexAt - 1] !== slash) return undefined;
+  if (end !== indexAt + indexDigits) return undefined;
+  let [revision, index] = [0, 0];
+  for (let at = start + 2; at < indexAt - 1; at += 1) revision = revision * 16 + digitOf(bytes[at] as number);
+  for (let at = indexAt; at < end; at += 1) index = index * 16 + digitOf(bytes[at] as number);
+  return Number.isSafeInteger(revision) && index >= 0 ? { revision, index } : undefined;
 }
 
 /** The name in a text that `instanceText` gave. */

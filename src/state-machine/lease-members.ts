@@ -27,9 +27,16 @@ export class LeaseMembers {
     return this.#many.get(leaseSlot)?.size ?? 0;
   }
 
-  /** @param isLast Its key comes after those of all others on the lease. */
-  add(leaseSlot: number, arena: ServiceArena, id: string, isLast: boolean = false): void {
-    const member = memberOf(arena, id);
+  add(leaseSlot: number, arena: ServiceArena, id: string): void {
+    this.#add(leaseSlot, memberOf(arena, id), false);
+  }
+
+  /** Adds an instance whose key comes after those of all others on the lease. */
+  append(leaseSlot: number, arena: ServiceArena, slot: number): void {
+    this.#add(leaseSlot, arena.number * slotsMax + slot, true);
+  }
+
+  #add(leaseSlot: number, member: number, isLast: boolean): void {
     const sole = this.#sole.get(leaseSlot);
     let many = this.#many.get(leaseSlot);
     if (many === undefined && sole === 0) {

@@ -186,9 +186,9 @@ export class LeaseTable {
     this.#members.add(this.#slotOf(leaseId), arena, id);
   }
 
-  /** The same for a load, where instances come in the order of their keys. */
-  attachLoaded(leaseId: number, arena: ServiceArena, id: string): void {
-    this.#members.add(this.#slotOf(leaseId), arena, id, true);
+  /** The same for the instance that a load has appended last. Instances come in the order of their keys. */
+  attachLoaded(leaseId: number, arena: ServiceArena): void {
+    this.#members.append(this.#slotOf(leaseId), arena, arena.count - 1);
   }
 
   /** The instance is still in its arena. True where the lease is gone with it. */

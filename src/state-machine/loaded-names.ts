@@ -14,14 +14,18 @@ export class LoadedNames {
   /** Reads a namespace and a service, each with its length. `record` is what the reader reads. */
   read(reader: WireReader, record: Uint8Array): ServiceName {
     const start = reader.offset;
-    const hash = hashSized(reader, hashSized(reader, 0));
-    const length = reader.offset - start;
+    reader.skipSized();
+    reader.skipSized();
+    const end = reader.offset;
+    // 30 bits, which V8 keeps without a heap number.
+    let hash = 0;
+    for (let at = start; at < end; at += 1) hash = ((hash << 5) - hash + (record[at] as number)) & 0x3fffffff;
     const known = this.#known.get(hash);
-    if (known?.bytes.length === length && standsAt(known.bytes, record, start)) return known.name;
+    if (known?.bytes.length === end - start && standsAt(known.bytes, record, start)) return known.name;
     const again = new WireReader(record, start);
     const name = { namespace: again.sizedString(), service: again.sizedString() };
     assert(isNamespace(name.namespace) && isServiceName(name.service), 'malformed name of a service');
-    this.#known.set(hash, { bytes: Uint8Array.from(record.subarray(start, start + length)), name });
+    this.#known.set(hash, { bytes: Uint8Array.from(record.subarray(start, end)), name });
     return name;
   }
 
@@ -30,34 +34,27 @@ export class LoadedNames {
   }
 }
 
-/** Throws unless an instance id with its length follows. */
-export function skipInstanceId(reader: WireReader): void {
-  const length = reader.varint();
-  assert(length >= 1 && length <= idBytesMax, 'malformed instance id');
-  for (let i = 0; i < length; i += 1) assert(isInstanceIdCode(reader.byte()), 'malformed instance id');
+/** Throws unless an instance id with its length follows. `record` is what the reader reads. */
+export function skipInstanceId(reader: WireReader, record: Uint8Array): void {
+  const start = reader.skipSized();
+  assert(isInstanceIdAt(record, start, reader.offset), 'malformed instance id');
 }
 
 /** Throws unless UTF-8 with its length follows. `record` is what the reader reads. */
 export function skipText(reader: WireReader, record: Uint8Array): void {
   const start = reader.offset;
-  if (skipSized(reader) >= 0x80) new WireReader(record, start).sizedString();
-}
-
-/** Returns all bits that are set in any of the bytes. */
-function skipSized(reader: WireReader): number {
   let bits = 0;
-  for (let left = reader.varint(); left > 0; left -= 1) bits |= reader.byte();
-  return bits;
+  for (let at = reader.skipSized(), end = reader.offset; at < end; at += 1) bits |= record[at] as number;
+  if (bits >= 0x80) new WireReader(record, start).sizedString();
 }
 
-/** Continues a hash of 30 bits, which V8 keeps without a heap number. */
-function hashSized(reader: WireReader, before: number): number {
-  let hash = before;
-  for (let left = reader.varint(); left > 0; left -= 1) hash = ((hash << 5) - hash + reader.byte()) & 0x3fffffff;
-  return hash;
+/** As `isInstanceId`. */
+export function isInstanceIdAt(bytes: Uint8Array, start: number, end: number): boolean {
+  for (let at = start; at < end; at += 1) if (!isInstanceIdCode(bytes[at] as number)) return false;
+  return end > start && end - start <= idBytesMax;
 }
 
-function standsAt(bytes: Uint8Array, record: Uint8Array, start: number): boolean {
+export function standsAt(bytes: Uint8Array, record: Uint8Array, start: number): boolean {
   for (let i = 0; i < bytes.length; i += 1) if (bytes[i] !== record[start + i]) return false;
   return true;
 }

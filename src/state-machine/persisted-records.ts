@@ -35,9 +35,15 @@ export class PersistedRecords {
     this.#add(key, value);
   }
 
-  /** A loaded record whose hash is known already. */
-  counted(key: string, value: Uint8Array): void {
-    this.#bytes += key.length + value.length;
+  /** The same for a value that stands directly behind its key. */
+  loadedPacked(bytes: Uint8Array, keyAt: number, valueAt: number, end: number): void {
+    this.hash.addPacked(bytes, keyAt, valueAt, end);
+    this.#bytes += end - keyAt;
+  }
+
+  /** A loaded record whose hash is known already, by the bytes of its key and value. */
+  counted(bytes: number): void {
+    this.#bytes += bytes;
   }
 
   #add(key: string, value: Uint8Array): void {

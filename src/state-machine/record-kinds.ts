@@ -1,16 +1,16 @@
 import { assert } from '../base/assert.ts';
-import { tablesLevel } from '../base/feature-levels.ts';
 import { conditionCommands } from './apply-condition.ts';
 import { leaseCommands } from './apply-lease.ts';
 import { registerCommands } from './apply-register.ts';
 import { sessionCommands } from './apply-session.ts';
 import type { ApplyTurn, StateParts } from './apply-turn.ts';
 import { updateCommands } from './apply-update.ts';
+import type { BulkLoader } from './bulk-loader.ts';
 import type { ParsedKey } from './keys.ts';
 import type { RequestTable } from './request-table.ts';
 import type { TableStore } from './table-store.ts';
 import type { CommandBody, CommandResult, InstanceName } from './types.ts';
-import { checkedMetaOf, metaOf } from './view-codec.ts';
+import { metaOf } from './view-codec.ts';
 
 /** Applies one kind of command. */
 export type Apply<Kind extends CommandBody['kind']> = (
@@ -37,7 +37,8 @@ type Load<Kind extends RecordKey['kind']> = (key: Extract<RecordKey, { kind: Kin
 
 /** How each kind of record is loaded, in the order of their keys: each refers only to earlier ones. */
 export function recordLoaders(
-  { catalog, counters, history, leases, sessions }: StateParts,
+  { catalog, counters, leases, sessions }: StateParts,
+  bulk: BulkLoader,
   requests: RequestTable,
   tables: TableStore,
 ): (key: RecordKey, value: Uint8Array) => void {
@@ -46,15 +47,10 @@ export function recordLoaders(
       assert(leaseId < counters.nextLeaseId, 'lease from the future');
       leases.load(leaseId, value);
     },
-    instance: ({ name }, view) => {
-      const meta = checkedMetaOf(view);
-      assert(meta.modifyRevision <= counters.revision, 'instance from the future');
-      const arena = catalog.load(name, view, meta.modifyRevision);
-      if (meta.leaseId !== 0) leases.attachLoaded(meta.leaseId, arena, name.id);
-    },
+    instance: ({ name }, view) => bulk.instance(name, view),
     service: ({ namespace, service }, value) => catalog.loadRemoval(namespace, service, value, counters.revision),
     request: ({ sequence }, value) => requests.load(sequence, value, counters.replicatedTimeMs),
-    history: ({ revision, index }, value) => history.load(revision, index, value, counters.featureLevel >= tablesLevel),
+    history: ({ revision, index }, value) => bulk.history(revision, index, value, 0, value.length),
     session: ({ sessionId }, value) => sessions.load(sessionId, value, counters.revision),
     lost: ({ sessionId, name }, value) => {
       assert(!holds(sessionId, name), 'session lost what it holds');

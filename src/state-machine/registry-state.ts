@@ -5,6 +5,7 @@ import { checkLevel, type LevelRange, supportedLevels, tablesLevel } from '../ba
 import { ArenaTable } from './arena-table.ts';
 import { ApplyTurn, type StateParts } from './apply-turn.ts';
 import { drainTable, drainTableName } from './drain-table.ts';
+import { BulkLoader } from './bulk-loader.ts';
 import { Catalog } from './catalog.ts';
 import { type DecodedCommand, decodeBatch } from './command-codec.ts';
 import type { Changes } from './dirty-set.ts';
@@ -53,6 +54,7 @@ export class RegistryState implements Registry {
   readonly #records = new PersistedRecords();
   readonly #requests: RequestTable;
   readonly #tables: TableStore;
+  readonly #bulk: BulkLoader;
   readonly #load: ReturnType<typeof recordLoaders>;
   readonly #levels: LevelRange;
   #phase: 'new' | 'loading' | 'ready' = 'new';
@@ -85,7 +87,8 @@ export class RegistryState implements Registry {
       policies: this.#tables.of(policyTableName),
     };
     this.#requests = new RequestTable(bounds, this.#records);
-    this.#load = recordLoaders(this.#parts, this.#requests, this.#tables);
+    this.#bulk = new BulkLoader(this.#parts);
+    this.#load = recordLoaders(this.#parts, this.#bulk, this.#requests, this.#tables);
   }
 
   get position(): StatePosition {
@@ -157,10 +160,17 @@ export class RegistryState implements Registry {
       return;
     }
     if (this.#knownHash === undefined) this.#records.loaded(key, value);
-    else this.#records.counted(key, value);
+    else this.#records.counted(key.length + value.length);
     // Instances and history are always copied. Other kinds may keep the value.
     const isCopied = parsed.kind === 'instance' || parsed.kind === 'history';
     this.#load(parsed, isCopied ? value : Buffer.from(value));
+  }
+
+  addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void {
+    if (this.#phase !== 'loading' || !this.#bulk.continues(bytes, keyAt, valueAt, end)) {
+      this.addLoaded(bytes.toString('latin1', keyAt, valueAt), bytes.subarray(valueAt, end));
+    } else if (this.#knownHash === undefined) this.#records.loadedPacked(bytes, keyAt, valueAt, end);
+    else this.#records.counted(end - keyAt);
   }
 
   finishLoad(): { readonly stateHash: string } {
@@ -178,8 +188,8 @@ export class RegistryState implements Registry {
 
   heldRanges(): readonly HeldRange[] {
     return [
-      { prefix: instancePrefix, records: this.#parts.catalog.records() },
-      { prefix: historyPrefix, records: this.#parts.history.records() },
+      { prefix: instancePrefix, pack: (packer) => this.#parts.catalog.pack(packer) },
+      { prefix: historyPrefix, pack: (packer) => this.#parts.history.pack(packer) },
     ];
   }
 

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import type { RecordPacker } from './interfaces.ts';
 import { SlotArena } from './slot-arena.ts';
 import { bytesHash, SlotCache, textHash } from './slot-cache.ts';
 import { SortedBlocks } from './sorted-blocks.ts';
@@ -82,6 +83,14 @@ export class ServiceArena {
     return bytes.toString('latin1', start + 1, start + 2 + (bytes[start] as number));
   }
 
+  /** Adds an instance as it is stored. True: the packer is full. */
+  pack(slot: number, keyStart: Uint8Array, packer: RecordPacker): boolean {
+    const bytes = this.#records.chunkAt(slot);
+    const idAt = this.#records.startAt(slot) + 1;
+    const rest = new Uint8Array(bytes.buffer, bytes.byteOffset + idAt, this.#records.lengthAt(slot) - 1);
+    return packer.addParts(keyStart, rest, rest.length - 1 - (bytes[idAt - 1] as number));
+  }
+
   /** By byte order of the ids: below 0 where the first comes before the other. */
   compare(slot: number, other: number): number {
     const bytes = this.#records.chunkAt(slot);
@@ -120,13 +129,13 @@ export class ServiceArena {
 
   /** For a load: the id comes after all others, and none was deleted. The cache learns it when it is first sought. */
   append(id: string, view: Uint8Array): void {
-    const slot = this.#order.size;
-    assert(slot === 0 || this.#compareTo(slot - 1, id) < 0, 'instance loaded twice or out of order');
-    this.#records.put(slot, headOf(id), view);
-    this.#order.append(slot);
-    this.#soughtId = id;
-    this.#soughtSlot = slot;
-    this.#placeId = '';
+    this.#append(headOf(id), view);
+  }
+
+  /** The same for an id that stands directly before its view. */
+  appendJoined(bytes: Uint8Array, idAt: number, viewAt: number, end: number): void {
+    head[0] = viewAt - idAt - 1;
+    this.#append(heads[0] as Uint8Array, new Uint8Array(bytes.buffer, bytes.byteOffset + idAt, end - idAt));
   }
 
   delete(id: string): void {
@@ -137,6 +146,15 @@ export class ServiceArena {
     this.#placeId = '';
     this.#freeSlots.push(slot);
     this.#records.delete(slot);
+  }
+
+  #append(record: Uint8Array, rest: Uint8Array): void {
+    const slot = this.#order.size;
+    this.#records.put(slot, record, rest);
+    assert(slot === 0 || this.compare(slot - 1, slot) < 0, 'instance loaded twice or out of order');
+    this.#order.append(slot);
+    this.#soughtId = '';
+    this.#placeId = '';
   }
 
   /** The id's slot, -1 where it is not there. */

@@ -20,6 +20,16 @@ export class StateHash {
     addTo(this.#sum, this.#summand);
   }
 
+  /** The same for a value that stands directly behind its key. */
+  addPacked(bytes: Uint8Array, keyAt: number, valueAt: number, end: number): void {
+    const length = keyLengthBytes + end - keyAt;
+    if (length > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(length);
+    this.#scratch.writeUInt32BE(valueAt - keyAt, 0);
+    this.#scratch.set(new Uint8Array(bytes.buffer, bytes.byteOffset + keyAt, end - keyAt), keyLengthBytes);
+    sha256Head(new Uint8Array(this.#scratch.buffer, 0, length), this.#summand);
+    addTo(this.#sum, this.#summand);
+  }
+
   /** Takes out what was added with the same key and value. */
   remove(key: string, value: Uint8Array): void {
     this.#digest(key, value);

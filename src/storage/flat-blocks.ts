@@ -8,7 +8,9 @@
  * blocks included. A block at the wrong place therefore does not match, and the last checksum covers the whole state.
  */
 import { crc32 } from 'node:zlib';
+import type { RecordPacker } from '../state-machine/interfaces.ts';
 import { stateKeyBytesMax, stateValueBytesMax } from './state-envelope.ts';
+import type { TakePacked } from './state-store.ts';
 
 export const blockHeadBytes = 8;
 const recordHeadBytes = 6;
@@ -19,7 +21,7 @@ export const blockBytesMin: number = 1_024 * 1_024;
 export const blockBytesMax: number = blockBytesMin + recordHeadBytes + stateKeyBytesMax + stateValueBytesMax;
 
 /** Packs records into blocks. */
-export class BlockPacker {
+export class BlockPacker implements RecordPacker {
   #bytes = Buffer.allocUnsafeSlow(blockBytesMin * 2);
   #end = blockHeadBytes;
   #checksum = 0;
@@ -35,15 +37,17 @@ export class BlockPacker {
 
   /** True: the block is full, and must be taken before the next record. */
   add(key: string, value: Uint8Array): boolean {
-    const keyAt = this.#end + recordHeadBytes;
-    const end = keyAt + key.length + value.length;
-    if (end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], end);
-    this.#bytes.writeUInt16LE(key.length, this.#end);
-    this.#bytes.writeUInt32LE(value.length, this.#end + 2);
+    const keyAt = this.#begin(key.length, value.length);
     this.#bytes.write(key, keyAt, 'latin1');
     this.#bytes.set(value, keyAt + key.length);
-    this.#end = end;
-    return end - blockHeadBytes >= blockBytesMin;
+    return this.#end - blockHeadBytes >= blockBytesMin;
+  }
+
+  addParts(keyStart: Uint8Array, rest: Uint8Array, valueBytes: number): boolean {
+    const keyAt = this.#begin(keyStart.length + rest.length - valueBytes, valueBytes);
+    this.#bytes.set(keyStart, keyAt);
+    this.#bytes.set(rest, keyAt + keyStart.length);
+    return this.#end - blockHeadBytes >= blockBytesMin;
   }
 
   /** Ends the block. Its bytes are valid until the next record is added. */
@@ -55,16 +59,27 @@ export class BlockPacker {
     this.#end = blockHeadBytes;
     return block;
   }
+
+  /** Writes the head of a record and makes room for the rest. Returns where its key belongs. */
+  #begin(keyBytes: number, valueBytes: number): number {
+    const keyAt = this.#end + recordHeadBytes;
+    const end = keyAt + keyBytes + valueBytes;
+    if (end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], end);
+    this.#bytes.writeUInt16LE(keyBytes, this.#end);
+    this.#bytes.writeUInt32LE(valueBytes, this.#end + 2);
+    this.#end = end;
+    return keyAt;
+  }
 }
 
-/** Hands out the records of a block, given without its head. The values share its memory. */
-export function unpackRecords(records: Buffer, add: (key: string, value: Uint8Array) => void): void {
-  const { buffer, byteOffset, length } = records;
+/** Hands out the records of a block, given without its head. */
+export function unpackRecords(records: Buffer, add: TakePacked): void {
+  const { length } = records;
   for (let at = 0; at < length; ) {
     const keyAt = at + recordHeadBytes;
     const valueAt = keyAt + records.readUInt16LE(at);
     at = valueAt + records.readUInt32LE(at + 2);
     if (at > length) throw new RangeError('a record ends after its block');
-    add(records.toString('latin1', keyAt, valueAt), new Uint8Array(buffer, byteOffset + valueAt, at - valueAt));
+    add(records, keyAt, valueAt, at);
   }
 }

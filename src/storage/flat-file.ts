@@ -12,9 +12,10 @@ import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { awaitPool } from '../base/system-pool.ts';
+import type { HeldRange } from '../state-machine/interfaces.ts';
 import { BlockPacker, blockBytesMax, blockBytesMin, blockHeadBytes, unpackRecords } from './flat-blocks.ts';
 import { encodeStateMark } from './state-mark.ts';
-import type { FlatState, StateChange, StateMark } from './state-store.ts';
+import type { FlatState, StateChange, StateMark, TakePacked } from './state-store.ts';
 
 /** LevelDB, also that of older versions, ignores this name. */
 export const flatName = 'FLAT';
@@ -28,7 +29,7 @@ const levelFile = /^(?:CURRENT|MANIFEST-\d+|\d+\.(?:log|ldb|sst))$/;
 export interface FlatSource {
   readonly mark: StateMark;
   /** All records in byte order of keys. */
-  readonly batches: AsyncIterable<Iterable<StateChange>>;
+  readonly batches: AsyncIterable<readonly StateChange[] | HeldRange>;
   /** Closes LevelDB. Called after the last record. */
   readonly close: () => Promise<void>;
   /** True: the time for the stop is used up. */
@@ -49,7 +50,7 @@ export async function writeFlat(directory: string, source: FlatSource): Promise<
       };
       await awaitPool(file.writeFile(Buffer.alloc(headBytes)));
       for await (const batch of source.batches) {
-        for (const { key, value } of batch) if (value !== undefined && packer.add(key, value)) await writeBlock();
+        for (const _ of 'pack' in batch ? batch.pack(packer) : packBatch(batch, packer)) await writeBlock();
       }
       if (!packer.isEmpty) await writeBlock();
       await source.close();
@@ -60,6 +61,10 @@ export async function writeFlat(directory: string, source: FlatSource): Promise<
     await removeFlat(directory);
     throw error;
   }
+}
+
+function* packBatch(batch: readonly StateChange[], packer: BlockPacker): Iterable<void> {
+  for (const { key, value } of batch) if (value !== undefined && packer.add(key, value)) yield;
 }
 
 /**
@@ -88,7 +93,7 @@ export async function removeFlat(directory: string): Promise<void> {
   await awaitPool(rm(join(directory, flatName), { force: true })).catch(() => undefined);
 }
 
-async function readBlocks(file: FileHandle, last: number, add: Parameters<FlatState['read']>[0]): Promise<void> {
+async function readBlocks(file: FileHandle, last: number, add: TakePacked): Promise<void> {
   // The pool reads the next block into one buffer, while this thread unpacks the other.
   let [buffer, other] = [Buffer.allocUnsafeSlow(blockBytesMin * 2), Buffer.allocUnsafeSlow(blockBytesMin * 2)];
   let checksum = 0;

@@ -4,14 +4,14 @@ import { StorageError } from '../base/errors.ts';
 import { awaitPool } from '../base/system-pool.ts';
 import type { HeldRange } from '../state-machine/interfaces.ts';
 import { FailStop } from './fail-stop.ts';
-import { findFlat, removeFlat, writeFlat } from './flat-file.ts';
+import { findFlat, type FlatSource, removeFlat, writeFlat } from './flat-file.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
 import { syncFilesAndDirectory, syncPath } from './level-files.ts';
 import { firstStateKey, markKey, openValue, sealValue } from './state-envelope.ts';
 import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark, sameMark } from './state-mark.ts';
 import { takeInSlices } from './state-slices.ts';
-import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore } from './state-store.ts';
+import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore, TakePacked } from './state-store.ts';
 
 type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
 type LevelBatch = ReturnType<LevelDatabase['batch']>;
@@ -24,7 +24,7 @@ const flatBatchMax = 1_000;
 export const threadBytesMin: number = 2 * 1_024 * 1_024;
 
 /** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
-export type ThreadReader = (path: string, add: (key: string, value: Uint8Array) => void) => Promise<void>;
+export type ThreadReader = (path: string, add: TakePacked) => Promise<void>;
 
 /**
  * The state in one LevelDB directory. Flushes go one at a time; reads and snapshots may go on beside them. After the
@@ -84,7 +84,7 @@ export class LevelStateStore implements StateStore {
     return this.#stop.guardEach(readPairs(this.#database, this.#path, batchMax, undefined));
   }
 
-  readInThread(add: Parameters<ThreadReader>[1]): Promise<boolean> {
+  readInThread(add: TakePacked): Promise<boolean> {
     return this.#stop.guard(async () => {
       if (this.#reader === undefined || (await bytesOfFiles(this.#path)) < threadBytesMin) return false;
       // One thread at a time has the directory open. The lock of the data directory keeps other processes away.
@@ -143,11 +143,12 @@ export class LevelStateStore implements StateStore {
   }
 
   /** All records: those of `held` from there, the others from LevelDB. */
-  async *#readAround(held: readonly HeldRange[]): AsyncIterable<Iterable<StateChange>> {
+  async *#readAround(held: readonly HeldRange[]): FlatSource['batches'] {
     let { gte } = allKeys;
-    for (const { prefix, records } of held) {
+    for (const range of held) {
+      const { prefix } = range;
       yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte, lt: prefix });
-      yield records;
+      yield range;
       // After every ASCII key with this prefix.
       gte = `${prefix}\u007f`;
     }

@@ -42,10 +42,10 @@ export interface StateStore {
   /** The flat file of the last stop, if it is sealed for the state as it was opened. Only LevelDB has one. */
   readonly flat?: FlatState | undefined;
   /**
-   * Hands out all records in byte order of keys, while another thread reads them. A value is valid only during its
-   * call. Nothing else may use the store meanwhile. False: a thread does not pay, or it failed, or `add` threw.
+   * Hands out all records in byte order of keys, while another thread reads them. Nothing else may use the store
+   * meanwhile. False: a thread does not pay, or it failed, or `add` threw.
    */
-  readInThread?(add: (key: string, value: Uint8Array) => void): Promise<boolean>;
+  readInThread?(add: TakePacked): Promise<boolean>;
   /**
    * Writes a flat file and closes the store. No flush may be running. After a rejection there is no file, and `close`
    * must still be called.
@@ -56,12 +56,15 @@ export interface StateStore {
   closeWithFlat?(held: readonly HeldRange[], isLate: () => boolean): Promise<void>;
 }
 
+/** Takes a record whose value stands directly behind its key. The bytes are valid only during the call. */
+export type TakePacked = (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void;
+
 /** All records of a state in one file: see flat-file.ts. */
 export interface FlatState {
   /** Of all records, as `BlockPacker` computes it. */
   readonly checksum: number;
-  /** In byte order of keys. A value is valid only during its call. Rejects if the file is damaged. */
-  read(add: (key: string, value: Uint8Array) => void): Promise<void>;
+  /** In byte order of keys. Rejects if the file is damaged. */
+  read(add: TakePacked): Promise<void>;
   /** Never rejects. */
   remove(): Promise<void>;
 }

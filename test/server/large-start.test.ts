@@ -10,6 +10,7 @@ import { flatName } from '../../src/storage/flat-file.ts';
 import { LevelStateStore } from '../../src/storage/level-state-store.ts';
 import { fillLarge } from '../kit/processes/large-state.ts';
 import { planMembers, ProcessCluster, waitFor } from '../kit/processes/process-cluster.ts';
+import { flatContent, heldRange } from '../storage/state-fixtures.ts';
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
@@ -44,10 +45,9 @@ async function stop(id: string): Promise<string> {
 /** Leaves what a member leaves whose LevelDB lost a record while it ran: a valid flat file that still has it. */
 async function loseRecord(path: string): Promise<void> {
   const store = await LevelStateStore.open(path, new SystemClock());
-  const records: { key: string; value: Uint8Array }[] = [];
-  await must(store.flat, 'flat file').read((key, value) => void records.push({ key, value: Buffer.from(value) }));
+  const records = [...(await flatContent(must(store.flat, 'flat file')))].filter(([key]) => key[0] === 'c');
   await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.mark);
-  await store.closeWithFlat([{ prefix: 'c/', records: records.filter(({ key }) => key[0] === 'c') }], () => false);
+  await store.closeWithFlat([heldRange('c/', new Map(records))], () => false);
 }
 
 function logOf(id: string): string {

@@ -117,16 +117,29 @@ export function start(id: string, spec: string = `spec of ${id}`): SessionOperat
   return { kind: 'register', name: nameOf(id), spec: specBytes(spec), restore: false, ownIncarnation: 0 };
 }
 
-/** Loads what a store would hold into a new state. */
+/**
+ * Loads what a store would hold into a new state.
+ *
+ * @param way 'packed' as at the start of a large state, 'by-key' as from a snapshot.
+ */
 export function reload(
   contents: ReadonlyMap<string, Uint8Array>,
   position: { readonly index: number; readonly term: number; readonly revision: number },
   bounds: StateMachineBounds = stateMachineBounds,
+  way: 'packed' | 'by-key' = 'packed',
 ): { readonly state: RegistryState; readonly stateHash: string } {
   const state = new RegistryState(bounds);
   state.beginLoad(position);
   for (const key of [...contents.keys()].toSorted((a, b) => (a < b ? -1 : 1))) {
-    state.addLoaded(key, must(contents.get(key), key));
+    const value = must(contents.get(key), key);
+    if (way === 'by-key') {
+      state.addLoaded(key, value);
+      continue;
+    }
+    const bytes = Buffer.concat([Buffer.from(`..${key}`), value, Buffer.alloc(9, 1)]);
+    state.addPacked(bytes, 2, 2 + key.length, 2 + key.length + value.length);
+    // The caller may reuse this memory.
+    bytes.fill(0);
   }
   return { state, stateHash: state.finishLoad().stateHash };
 }

@@ -22,10 +22,12 @@ function stored(): { readonly driver: Driver; readonly contents: Map<string, Uin
   return { driver, contents };
 }
 
-describe('loading', () => {
+describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
+  const load: typeof reload = (contents, position, bounds) => reload(contents, position, bounds, way);
+
   it('gives the state that was frozen, and goes on as if nothing had happened', () => {
     const { driver, contents } = stored();
-    const { state, stateHash } = reload(contents, driver.state.position, driver.bounds);
+    const { state, stateHash } = load(contents, driver.state.position, driver.bounds);
     expect(stateHash).toBe(driver.state.stateHash());
     expect(state.position).toEqual(driver.state.position);
     expect([...state.endedLeases()]).toEqual([...driver.state.endedLeases()]);
@@ -42,11 +44,11 @@ describe('loading', () => {
 
   it('of an empty store is the initial state', () => {
     const fresh = new RegistryState();
-    const { state, stateHash } = reload(new Map(), { index: 4, term: 2, revision: 0 });
+    const { state, stateHash } = load(new Map(), { index: 4, term: 2, revision: 0 });
     expect(stateHash).toBe(fresh.stateHash());
     expect(state.position).toEqual({ index: 4, term: 2, revision: 0, replicatedTimeMs: 0 });
     expect(state.freeze().keys).toBe(0);
-    expect(() => reload(new Map(), { index: 4, term: 2, revision: 1 })).toThrow(InvariantError);
+    expect(() => load(new Map(), { index: 4, term: 2, revision: 1 })).toThrow(InvariantError);
   });
 
   it('of any record cut short, left out, foreign or twice either halts or gives another hash', () => {
@@ -55,7 +57,7 @@ describe('loading', () => {
     const differs = (changed: Map<string, Uint8Array>): void => {
       let stateHash: string;
       try {
-        ({ stateHash } = reload(changed, position, driver.bounds));
+        ({ stateHash } = load(changed, position, driver.bounds));
       } catch (thrown) {
         // One in the place of the counters may look like a feature level to come.
         if (!(thrown instanceof StorageError)) expect(thrown).toBeInstanceOf(InvariantError);
@@ -86,10 +88,50 @@ describe('loading', () => {
     const { position } = driver.state;
     const without = (...keys: string[]) => new Map([...contents].filter(([key]) => !keys.includes(key)));
     const lease = [...contents.keys()].filter((key) => key.startsWith('b/'));
-    expect(() => reload(without(must(lease[1], 'lease')), position)).toThrow('no lease 2');
-    expect(() => reload(without('c/default/web/own'), position)).toThrow('lease 2 should have gone');
-    expect(() => reload(without('a'), position)).toThrow('records without counters');
-    expect(() => reload(contents, { ...position, revision: 99 })).toThrow('revision of the counters');
+    expect(() => load(without(must(lease[1], 'lease')), position)).toThrow('no lease 2');
+    expect(() => load(without('c/default/web/own'), position)).toThrow('lease 2 should have gone');
+    expect(() => load(without('a'), position)).toThrow('records without counters');
+    expect(() => load(contents, { ...position, revision: 99 })).toThrow('revision of the counters');
+  });
+});
+
+describe('loading', () => {
+  /** The hash, or why the load halts. */
+  function outcome(driver: Driver, contents: Map<string, Uint8Array>, way: Parameters<typeof reload>[3]): string {
+    try {
+      return reload(contents, driver.state.position, driver.bounds, way).stateHash;
+    } catch (thrown) {
+      return String(thrown);
+    }
+  }
+
+  it('judges any changed key or value alike in both ways', () => {
+    const { driver, contents } = stored();
+    const expectAlike = (changed: Map<string, Uint8Array>): void =>
+      expect(outcome(driver, changed, 'packed')).toBe(outcome(driver, changed, 'by-key'));
+    for (const [key, value] of [...contents].filter(([one]) => /^[cf]/.test(one))) {
+      const others = [...contents].filter(([other]) => other !== key);
+      for (let at = 0; at <= key.length; at += 1) {
+        for (const text of ['', '/', '0', 'g', ' ', 'x'.repeat(257)]) {
+          expectAlike(new Map(others).set(key.slice(0, at) + text + key.slice(at + 1), value));
+        }
+      }
+      for (const [at, byte] of value.entries()) expectAlike(new Map(others).set(key, value.with(at, byte ^ 1)));
+    }
+  });
+
+  it('refuses a packed instance that comes twice or out of order', () => {
+    const { driver, contents } = stored();
+    for (const last of ['c/default/web/c', 'c/default/web/b0']) {
+      const state = new RegistryState(driver.bounds);
+      state.beginLoad(driver.state.position);
+      const add = (key: string, from = key): void => {
+        const bytes = Buffer.concat([Buffer.from(key), must(contents.get(from), from)]);
+        state.addPacked(bytes, 0, key.length, bytes.length);
+      };
+      for (const key of [...contents.keys()].toSorted()) if (key <= 'c/default/web/c') add(key);
+      expect(() => add(last, 'c/default/web/c')).toThrow('twice or out of order');
+    }
   });
 
   it('takes records in order, on a new object, and nothing else meanwhile', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../src/base/assert.ts';
 import { WireError, WireReader } from '../../src/base/wire-reader.ts';
 import { WireWriter } from '../../src/base/wire-writer.ts';
-import { KeyParser, parseKey } from '../../src/state-machine/keys.ts';
+import { historyKey, historyPlaceAt, KeyParser, parseKey, setHistoryIndex } from '../../src/state-machine/keys.ts';
 import { LoadedNames, skipInstanceId, skipText } from '../../src/state-machine/loaded-names.ts';
 import { isInstanceId, isInstanceIdCode } from '../../src/state-machine/names.ts';
 
@@ -18,9 +18,9 @@ describe('names in loaded records', () => {
   });
 
   it('allow ids of 1 to 256 characters', () => {
-    for (const id of ['x', 'x'.repeat(256)]) skipInstanceId(new WireReader(sized(id)));
+    for (const id of ['x', 'x'.repeat(256)]) skipInstanceId(new WireReader(sized(id)), sized(id));
     for (const id of ['', 'x'.repeat(257), 'a/b']) {
-      expect(() => skipInstanceId(new WireReader(sized(id)))).toThrow(InvariantError);
+      expect(() => skipInstanceId(new WireReader(sized(id)), sized(id))).toThrow(InvariantError);
     }
   });
 
@@ -40,6 +40,16 @@ describe('names in loaded records', () => {
       expect(read(sized('a', service))).toEqual({ namespace: 'a', service });
     expect(() => read(sized('a', 'Web'))).toThrow(InvariantError);
     expect(() => read(sized('', 'web'))).toThrow(InvariantError);
+  });
+});
+
+describe('a key of the history as bytes', () => {
+  it.each([0, 9, 0xa, 0x3e7, 0xffff])('is written and read with the index %i as its text is', (index) => {
+    const revision = Number.MAX_SAFE_INTEGER;
+    const key = Buffer.from(historyKey(revision, 0x1234));
+    setHistoryIndex(key, index);
+    expect(key.toString()).toBe(historyKey(revision, index));
+    expect(historyPlaceAt(key, 0, key.length)).toEqual({ revision, index });
   });
 });
 

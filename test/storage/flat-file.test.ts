@@ -10,7 +10,16 @@ import { LevelStagedState, LevelStateStore } from '../../src/storage/level-state
 import { stateKeyBytesMax, stateValueBytesMax } from '../../src/storage/state-envelope.ts';
 import type { FlatState } from '../../src/storage/state-store.ts';
 import { golden } from '../kit/project/golden.ts';
-import { type Content, markOf, sameContent, someContent, sortedChanges, withDirectory } from './state-fixtures.ts';
+import {
+  type Content,
+  flatContent,
+  heldRange,
+  markOf,
+  sameContent,
+  someContent,
+  sortedChanges,
+  withDirectory,
+} from './state-fixtures.ts';
 
 const clock = new SystemClock();
 const small: Content = new Map([
@@ -32,13 +41,7 @@ async function write(directory: string, content: Content, isLate = never): Promi
 
 /** Undefined: the file is refused. */
 async function read(flat: FlatState | undefined): Promise<Content | undefined> {
-  const content = new Map<string, Buffer>();
-  return flat
-    ?.read((key, value) => void content.set(key, Buffer.from(value)))
-    .then(
-      () => content,
-      () => undefined,
-    );
+  return flat && flatContent(flat).catch(() => undefined);
 }
 
 async function readAs(directory: string, bytes: Uint8Array): Promise<Content | undefined> {
@@ -127,8 +130,8 @@ describe('a store with a flat file', () => {
 
   it('takes held records from memory, and all others from LevelDB', () =>
     withDirectory(async (path) => {
-      const held = { key: 'c/y', value: Buffer.from('held') };
-      await (await filled(path)).closeWithFlat([{ prefix: 'c/', records: [held] }], never);
+      const held = heldRange('c/', new Map([['c/y', Buffer.from('held')]]));
+      await (await filled(path)).closeWithFlat([held], never);
       expect([...must(await flatAtOpen(path), 'content').keys()]).toEqual(['a', 'b/empty', 'c/y', 'd']);
     }));
 

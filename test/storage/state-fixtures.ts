@@ -5,9 +5,10 @@ import { join } from 'node:path';
 import type { Clock, Timer, TimerOptions } from '../../src/base/clock.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
 import { votersOnly } from '../../src/raft/membership.ts';
+import type { HeldRange } from '../../src/state-machine/interfaces.ts';
 import type { MembershipRecord } from '../../src/storage/entry-log.ts';
 import type { StateSink } from '../../src/storage/state-loader.ts';
-import type { StateChange, StateMark } from '../../src/storage/state-store.ts';
+import type { FlatState, StateChange, StateMark } from '../../src/storage/state-store.ts';
 
 /** A content, keyed by the text of the key. */
 export type Content = ReadonlyMap<string, Buffer>;
@@ -69,6 +70,24 @@ export function sortedChanges(content: Content): StateChange[] {
 }
 
 /** Quicker by far than toEqual for thousands of values. */
+/** Stands for records that a state has in memory. */
+export function heldRange(prefix: string, content: Content): HeldRange {
+  return {
+    prefix,
+    *pack(packer) {
+      for (const [key, value] of content) if (packer.addParts(Buffer.from(key), value, value.length)) yield;
+    },
+  };
+}
+
+export async function flatContent(flat: FlatState): Promise<Content> {
+  const content = new Map<string, Buffer>();
+  await flat.read((bytes, keyAt, valueAt, end) => {
+    content.set(bytes.toString('latin1', keyAt, valueAt), Buffer.from(bytes.subarray(valueAt, end)));
+  });
+  return content;
+}
+
 export function sameContent(one: Content, other: Content): boolean {
   return one.size === other.size && [...one].every(([key, value]) => other.get(key)?.equals(value) === true);
 }
