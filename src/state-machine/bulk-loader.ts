@@ -32,9 +32,9 @@ export class BulkLoader {
     this.#prefix = undefined;
   }
 
-  history(revision: number, index: number, bytes: Uint8Array, start: number, end: number): void {
+  history(revision: number, index: number, record: Uint8Array): void {
     const { counters, history } = this.#parts;
-    history.load(revision, index, bytes, start, end, counters.featureLevel >= tablesLevel);
+    history.load(revision, index, record, counters.featureLevel >= tablesLevel);
     this.#run = 'history';
   }
 
@@ -43,7 +43,8 @@ export class BulkLoader {
     const run = this.#run;
     if (run === 'history') {
       const place = historyPlaceAt(bytes, keyAt, valueAt);
-      if (place !== undefined) this.history(place.revision, place.index, bytes, valueAt, end);
+      const record = new Uint8Array(bytes.buffer, bytes.byteOffset + valueAt, end - valueAt);
+      if (place !== undefined) this.history(place.revision, place.index, record);
       else this.#run = undefined;
     } else if (run !== undefined) {
       this.#prefix ??= Buffer.from(instanceKey(run.namespace, run.service, ''), 'latin1');

@@ -174,8 +174,7 @@ export class History {
    *
    * @param mayPass There may be revisions that have changed no instance.
    */
-  load(revision: number, index: number, bytes: Uint8Array, start: number, end: number, mayPass = false): void {
-    const record = new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+  load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
     const service = decodeStrictly('history record', record, (reader) => this.#check(reader, record, revision));
     if (this.#queue.count === 0) {
       // What is there of a revision that has lost its first records is forgotten already.

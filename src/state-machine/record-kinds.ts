@@ -50,7 +50,7 @@ export function recordLoaders(
     instance: ({ name }, view) => bulk.instance(name, view),
     service: ({ namespace, service }, value) => catalog.loadRemoval(namespace, service, value, counters.revision),
     request: ({ sequence }, value) => requests.load(sequence, value, counters.replicatedTimeMs),
-    history: ({ revision, index }, value) => bulk.history(revision, index, value, 0, value.length),
+    history: ({ revision, index }, value) => bulk.history(revision, index, value),
     session: ({ sessionId }, value) => sessions.load(sessionId, value, counters.revision),
     lost: ({ sessionId, name }, value) => {
       assert(!holds(sessionId, name), 'session lost what it holds');
