@@ -28,6 +28,8 @@ function filled(): Driver {
       }
     }
   }
+  // The shortest and the longest id, each behind another instance of its service.
+  for (const id of ['z', 'z'.repeat(256)]) driver.apply(register(nameOf(id, 'web', 'a')));
   driver.apply(write(2, 1, [start('s'), start('t')]));
   driver.apply(register(nameOf('s')), { requestId: 'take' });
   driver.apply({ kind: 'deregister', name: nameOf('0', 'web', 'a'), incarnation: 0 }, { reason: 'müde' });
@@ -85,6 +87,9 @@ describe('a start from the flat file', () => {
       expect(state.storedBytes).toBe(driver.state.storedBytes);
       expect(state.historyFloor).toBe(driver.state.historyFloor);
       expect(state.session(2)).toEqual(driver.state.session(2));
+      for (const id of ['z', 'z'.repeat(256)]) {
+        expect(state.view('a', 'web', id)).toEqual(must(driver.state.view('a', 'web', id), 'view'));
+      }
       const applied = driver.entries.length;
       driver.apply({ kind: 'grant-lease', ttlMs: 20_000 }, { requestId: 'grant' });
       driver.apply({ kind: 'revoke-lease', leaseId: 1 });

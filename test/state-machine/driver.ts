@@ -12,7 +12,7 @@ import {
   type StateMachineBounds,
   stateMachineBounds,
 } from '../../src/state-machine/types.ts';
-import { must } from '../../src/base/assert.ts';
+import { assertEqual, must } from '../../src/base/assert.ts';
 
 export interface Stamp {
   readonly term?: number;
@@ -120,14 +120,20 @@ export function start(id: string, spec: string = `spec of ${id}`): SessionOperat
 /**
  * Loads what a store would hold into a new state.
  *
- * @param way 'packed' as at the start of a large state, 'by-key' as from a snapshot.
+ * @param way 'packed' as at the start of a large state, 'by-key' as from a snapshot. Default: both, which must agree.
  */
 export function reload(
   contents: ReadonlyMap<string, Uint8Array>,
   position: { readonly index: number; readonly term: number; readonly revision: number },
   bounds: StateMachineBounds = stateMachineBounds,
-  way: 'packed' | 'by-key' = 'packed',
+  way?: 'packed' | 'by-key',
 ): { readonly state: RegistryState; readonly stateHash: string } {
+  if (way === undefined) {
+    const byKey = reload(contents, position, bounds, 'by-key');
+    const packed = reload(contents, position, bounds, 'packed');
+    assertEqual(packed.stateHash, byKey.stateHash, 'hash of a packed load');
+    return packed;
+  }
   const state = new RegistryState(bounds);
   state.beginLoad(position);
   for (const key of [...contents.keys()].toSorted((a, b) => (a < b ? -1 : 1))) {
