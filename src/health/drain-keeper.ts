@@ -15,13 +15,16 @@ import { type DrainedServices, serviceKey } from './drained-services.ts';
 
 export interface DrainKeeperOptions extends DutyParts {
   readonly drained: DrainedServices;
-  /** So long a write may take from its proposal, from which its drain counts, until it is applied. */
-  readonly writeMsMax: number;
 }
 
 const lookEveryMs = 1_000;
 /** So long a member has to mark the instances of a drain that it has changed. */
 const patienceMs = 5_000;
+/**
+ * A drain lasts from its commit, whose time the log does not have, so a leader counts from when it first sees it. Each
+ * new leader would restart that count. A drain therefore also ends when, by the log's time, it is this late.
+ */
+const lateMsMax = 30_000;
 
 /** A service with drains or a route, or with marks of former ones. */
 interface Kept {
@@ -39,6 +42,8 @@ interface Kept {
 export class DrainKeeper implements Duty {
   readonly #options: DrainKeeperOptions;
   readonly #services = new Map<string, Kept>();
+  /** For each drain with an end, its last tick as this member counts. */
+  #lastTicks = new Map<string, number>();
   #leads = false;
   #isBusy = false;
   #nowTick = 0;
@@ -85,7 +90,7 @@ export class DrainKeeper implements Duty {
 
   /** Takes note of what has changed, and returns the drains whose time is over. */
   #look(): ServiceDrain[] {
-    const { drained, state, tickMs, writeMsMax } = this.#options;
+    const { drained, state, tickMs } = this.#options;
     const { replicatedTimeMs } = state().position;
     const nowMs = replicatedTimeMs + Math.max(0, this.#nowTick - this.#appliedTick) * tickMs;
     const found = new Map<string, { name: ServiceName; drains: string }>();
@@ -94,13 +99,19 @@ export class DrainKeeper implements Duty {
       found.set(serviceKey(route), { name: route, drains: `route ${route.revision}\n` });
     }
     const ended: ServiceDrain[] = [];
+    const lastTicks = new Map<string, number>();
     for (const drain of allDrains(state().table(drainTableName))) {
-      const { endsAtMs, selector, timeMs } = drain;
+      const { endsAtMs, expiresMs, selector, timeMs } = drain;
       const key = serviceKey(drain);
-      const text = `${found.get(key)?.drains ?? ''}${selector.kind}:${selector.value} ${timeMs} ${endsAtMs}\n`;
-      found.set(key, { name: drain, drains: text });
-      if (endsAtMs > 0 && endsAtMs + writeMsMax <= nowMs) ended.push(drain);
+      const line = `${selector.kind}:${selector.value} ${timeMs} ${endsAtMs}\n`;
+      found.set(key, { name: drain, drains: `${found.get(key)?.drains ?? ''}${line}` });
+      if (endsAtMs === 0) continue;
+      const id = `${key} ${line}`;
+      const lastTick = this.#lastTicks.get(id) ?? this.#nowTick + this.#ticks(expiresMs - timeMs);
+      lastTicks.set(id, lastTick);
+      if (lastTick < this.#nowTick || endsAtMs + lateMsMax <= nowMs) ended.push(drain);
     }
+    this.#lastTicks = lastTicks;
     for (const key of this.#services.keys()) if (!found.has(key)) this.#services.delete(key);
     for (const [key, { drains, name }] of found) {
       if (this.#services.get(key)?.drains === drains) continue;

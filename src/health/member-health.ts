@@ -74,7 +74,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     return [
       this.#verdicts,
       new Removals({ ...parts, instances: this.#instances }),
-      new DrainKeeper({ ...parts, drained: this.#drained, writeMsMax: 2 * replica.electionTimeoutMs }),
+      new DrainKeeper({ ...parts, drained: this.#drained }),
     ];
   }
 

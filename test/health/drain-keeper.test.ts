@@ -1,6 +1,11 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
-import { drainTableName, type DrainCommand, encodeDrainCommand } from '../../src/state-machine/drain-table.ts';
+import {
+  allDrains,
+  drainTableName,
+  type DrainCommand,
+  encodeDrainCommand,
+} from '../../src/state-machine/drain-table.ts';
 import { encodePolicyCommand, policyTableName, type VersionShare } from '../../src/state-machine/policy-table.ts';
 import { storedRouteOf } from '../../src/state-machine/view-codec.ts';
 import { CheckedCluster } from './checked-cluster.ts';
@@ -59,9 +64,7 @@ it('a drain ends by itself after its time, never before', async () => {
   await until(false);
   const tookMs = cluster.clock.monotonicMs() - startMs;
   expect(tookMs).toBeGreaterThanOrEqual(8_000);
-  // It waits so long for a write of the drain that may have taken its time.
-  const writeMsMax = 2 * cluster.replica(await cluster.leader()).electionTimeoutMs;
-  expect(tookMs).toBeLessThan(10_000 + writeMsMax);
+  expect(tookMs).toBeLessThan(10_100);
 });
 
 it('a drain that is the first write of a new leader lasts as long as any other', async () => {
@@ -74,6 +77,41 @@ it('a drain that is the first write of a new leader lasts as long as any other',
   await until(true);
   await until(false);
   expect(cluster.clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(7_000);
+  await cluster.start(former);
+});
+
+it.each([3_000, 20_000])('a drain of %d ms whose commit took long is still in force for its time', async (ttlMs) => {
+  const leader = await cluster.leader();
+  const followers = cluster.members.filter(({ id }) => id !== leader);
+  const releases = await Promise.all(followers.map(({ id }) => cluster.holdLog(id)));
+  const write = (command: DrainCommand): Promise<unknown> =>
+    cluster
+      .execute(leader, { kind: 'change-table', table: drainTableName, command: encodeDrainCommand(command) })
+      .catch(() => {});
+  const isInForce = (): boolean => [...allDrains(cluster.replica(leader).state.table(drainTableName))].length > 0;
+  void write({ kind: 'put', ...service, selector, reason: 'test', identity: 'anonymous', ttlMs });
+  await cluster.run(6_000);
+  // Its entry carries the time that has passed.
+  void write({ kind: 'remove', ...service, service: 'other', selector });
+  await cluster.run(100);
+  expect(isInForce()).toBe(false);
+  for (const release of releases) release();
+  await cluster.until('the drain', () => isInForce() || undefined, 5_000);
+  const startMs = cluster.clock.monotonicMs();
+  await cluster.until('its end', () => !isInForce() || undefined, ttlMs + 3_000);
+  expect(cluster.clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(ttlMs);
+});
+
+it('a new leader does not restart a long drain', async () => {
+  await put(100_000);
+  await cluster.run(95_000);
+  await cluster.add('three', 3, undefined);
+  const former = await cluster.leader();
+  cluster.crash(former);
+  await cluster.leader();
+  expect(drained()).toEqual([true, true]);
+  await cluster.run(45_000);
+  expect(drained()).toEqual([false, false]);
   await cluster.start(former);
 });
 
