@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { drainTableName, encodeDrainCommand } from '../../../../src/state-machine/drain-table.ts';
+import type { CommandBody } from '../../../../src/state-machine/types.ts';
 import type { WatchStep } from '../types.ts';
 import { key, Story, expectBreach, expectClean } from './story-kit.ts';
 
@@ -15,6 +17,13 @@ function started(fields: Partial<WatchStep> = {}): Story {
   opened(story);
   story.step({ kind: 'snapshot', events: [story.put(key, {}, true)], ...fields });
   return story;
+}
+
+/** Takes a revision, and changes no instance. */
+function drainOf(service: string): CommandBody {
+  const drain = { namespace: 'default', service, selector: { kind: 'all', value: '' } } as const;
+  const command = encodeDrainCommand({ kind: 'put', ...drain, reason: '', identity: '', ttlMs: 0 });
+  return { kind: 'change-table', table: drainTableName, command };
 }
 
 /** What stood between the first and the third registration. */
@@ -189,6 +198,21 @@ describe('the checker of watches', () => {
     opened(below, 0);
     below.step({ kind: 'snapshot', to: 1, events: [] });
     expectBreach(below, 'watches', 'falls behind 2');
+  });
+
+  it('takes a reset from before the first change of an instance, but only of a member that has loaded it', () => {
+    const reset = (from: number, isLoaded: boolean): Story => {
+      const story = new Story();
+      for (const service of ['one', 'two']) story.apply(drainOf(service));
+      story.register(1);
+      if (isLoaded) story.start('a', story.index, story.revision);
+      opened(story, from);
+      story.step({ kind: 'reset', events: [story.put()] });
+      return story;
+    };
+    expectClean(reset(1, true));
+    expectBreach(reset(1, false), 'watches', 'is a reset from 1');
+    expectBreach(reset(2, true), 'watches', 'is a reset from 2');
   });
 
   it('sees a linearizable snapshot that is older than what was known, but not one that states its age', () => {

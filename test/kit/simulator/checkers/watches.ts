@@ -57,8 +57,8 @@ export class Watches implements Observer {
   readonly #horizon: Horizon;
   readonly #bounds: ResetBounds;
   readonly #watches = new Map<number, Watch>();
-  /** At which event each member took its state from disk or from another, last. */
-  readonly #loadedAt = new Map<string, number>();
+  /** When each member took its state from disk or from another, last. */
+  readonly #loaded = new Map<string, { readonly event: number; readonly revision: number }>();
   #events = 0;
 
   constructor(view: RunView, ledger: Ledger, horizon: Horizon, bounds: ResetBounds) {
@@ -71,7 +71,7 @@ export class Watches implements Observer {
   see(event: SimEvent): void {
     this.#events++;
     if (event.kind === 'watched') this.#watched(event.step);
-    else if (event.kind === 'loaded') this.#loadedAt.set(event.member, this.#events);
+    else if (event.kind === 'loaded') this.#loaded.set(event.member, { event: this.#events, revision: event.revision });
     else if (event.kind === 'watch-opened') this.#opened(event);
     else if (event.kind === 'watch-ended') {
       const watch = this.#watches.get(event.watch);
@@ -263,8 +263,11 @@ export class Watches implements Observer {
   }
 
   #checkResetAllowed(step: WatchStep, { to: from, lastEvent }: Watch): void {
+    const loaded = this.#loaded.get(step.member) ?? { event: -1, revision: 0 };
     // A state that was replaced as a whole has no history of how it came there.
-    if ((this.#loadedAt.get(step.member) ?? -1) > lastEvent) return;
+    if (loaded.event > lastEvent) return;
+    // A stored history begins with its oldest change. It does not say whether there were earlier ones.
+    if (from < loaded.revision && this.#ledger.changesIn(0, from + 1).length === 0) return;
     const { historyRevisionsMin, queuedEventsMin, revisionEventsMin } = this.#bounds;
     if (from < this.#ledger.revision - historyRevisionsMin) return;
     const changes = this.#ledger.changesIn(from, step.to);

@@ -169,6 +169,15 @@ export class SimCluster {
     ]);
   }
 
+  /** The smallest group of voters of which an election may need a majority now. */
+  get fewestVoters(): number {
+    const groups = this.#options.memberships.current.flatMap(({ membership }) => [
+      membership.voters,
+      membership.outgoing,
+    ]);
+    return Math.min(...groups.map(({ length }) => length).filter((length) => length > 0));
+  }
+
   /** They belong to the cluster, by what is committed. */
   get belonging(): readonly SimMember[] {
     const { voters, outgoing, learners } = this.membership;

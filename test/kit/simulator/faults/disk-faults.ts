@@ -82,13 +82,13 @@ const full: FaultKind = {
 /** However many members there are: a whole cluster of empty directories would form anew. */
 const lostMax = 2;
 
-/** Too many directories that cannot be used leave no majority: at most a minority at a time. */
+/** Too many directories that cannot be used leave no majority: at most a minority, also of a pending change. */
 export function mayLose(context: FaultContext, member: SimMember): boolean {
   const lost = context.cluster.members.filter(
     ({ suffered, held, repairing }) => held || repairing || suffered.has('data') || suffered.has('odd'),
   );
   if (lost.includes(member) || lost.length >= lostMax) return false;
-  return lost.length < context.cluster.membership.voters.length - context.majority;
+  return 2 * (lost.length + 1) < context.cluster.fewestVoters;
 }
 
 /**
