@@ -26,7 +26,7 @@ export interface WatchSessionOptions {
 }
 
 /** The watches of one client stream. Each waits until the state is fresh enough, then opens in the hub. */
-export class HubWatchSession implements WatchSession, RoomHolder {
+export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
   readonly #replica: Replica;
   readonly #rooms: WatchRooms;
   readonly #caller: Caller;
@@ -43,12 +43,12 @@ export class HubWatchSession implements WatchSession, RoomHolder {
 
   constructor({ replica, hub, sink, rooms, caller, access, elsewhere }: WatchSessionOptions) {
     this.#elsewhere = elsewhere;
-    this.#sink = { send: (response) => (this.#isWritable = sink.send(response)) };
+    this.#sink = sink;
     this.#replica = replica;
     this.#rooms = rooms;
     this.#caller = caller;
     this.#access = access;
-    this.#stream = hub.open(this.#sink, { identity: caller.actor, origin: caller.origin });
+    this.#stream = hub.open(this, { identity: caller.actor, origin: caller.origin });
     rooms.enter(caller.origin, this);
   }
 
@@ -113,6 +113,11 @@ export class HubWatchSession implements WatchSession, RoomHolder {
     }
   }
 
+  /** The hub and the watches of other clusters share the sink. */
+  send(response: Uint8Array): boolean {
+    return (this.#isWritable = this.#sink.send(response));
+  }
+
   drained(): void {
     this.#isWritable = true;
     this.#stream.drained();
@@ -169,7 +174,7 @@ export class HubWatchSession implements WatchSession, RoomHolder {
       if (!this.#takeOpening(request)) return;
       this.#remote ??= new RemoteWatches({
         ...this.#elsewhere,
-        sink: this.#sink,
+        sink: this,
         isWritable: () => this.#isWritable,
         sender: () => ({ member: replica.memberId, clusterId: replica.clusterId }),
         onEnded: (watchId, error) => this.#stream.fail(watchId, error),

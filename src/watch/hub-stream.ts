@@ -179,7 +179,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     if (watch.phase === 'live' && this.#writable && !watch.queued) {
       const to = Math.max(watch.coveredTo, this.#hub.served());
       const body = encodeBody(to, empty, { more: false }, this.#hub.header(false));
-      const head = encodeHead(watch.spec.watchId, 'progress', watch.sentTo);
+      const head = encodeHead(watch.id, 'progress', watch.sentTo);
       // The client has nothing new to apply.
       watch.ackedTo = watch.acknowledged(to);
       watch.sentTo = watch.coveredTo = watch.takenTo = to;
@@ -218,7 +218,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     watch.sentMs = nowMs;
     let sent = 0;
     if (direct) {
-      for (const response of batch.responses(watch.spec.watchId, from)) {
+      for (const response of batch.responses(watch.id, from)) {
         if (!this.#writable || this.#closed) break;
         this.#send(response);
         sent++;
@@ -331,11 +331,11 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
 
   #end(watch: HubWatch, error?: RollcallError): void {
     this.#forget(watch);
-    this.#watches.delete(watch.spec.watchId);
+    this.#watches.delete(watch.id);
     this.#backlogBytes -= watch.dropAll();
     watch.phase = 'ended';
     this.#endings++;
-    const ended = encodeEnded(watch.spec.watchId, error);
+    const ended = encodeEnded(watch.id, error);
     watch.enqueueEnding(ended);
     this.#backlogBytes += ended.length;
     this.#ready.add(watch);

@@ -1,5 +1,6 @@
 import { assert, must } from '../base/assert.ts';
 import type { DueEntry } from '../base/due-wheel.ts';
+import type { Uint64 } from '../base/wire-writer.ts';
 import type { BacklogRoom } from './backlog-room.ts';
 import type { ChangeLog, LogUser } from './change-log.ts';
 import type { CatchUpBatch, BatchHolder } from './catch-up-batch.ts';
@@ -30,6 +31,8 @@ const emptyPlacesMax = 64;
 /** The position of one watch, and the batches that wait for the sink of its stream. */
 export class HubWatch implements BatchHolder, DueEntry, LogUser {
   readonly spec: WatchSpec;
+  /** A copy of `spec.watchId`. Reading it there is slow, since the specs have different hidden classes in V8. */
+  readonly id: Uint64;
   readonly group: WatchGroup;
   readonly owner: WatchOwner;
   readonly progressIntervalMs: number;
@@ -76,6 +79,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
 
   constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex, room: BacklogRoom) {
     this.spec = spec;
+    this.id = spec.watchId;
     this.progressIntervalMs = spec.progressIntervalMs;
     this.phase = spec.resumeRevision === 0 ? 'snapshot' : 'catch-up';
     this.snapshotKind = spec.replaces === true ? 'reset' : 'snapshot';
@@ -145,7 +149,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
       return { response: ending, bytes: ending.length };
     }
     const batch = must(this.#queue[this.#first], 'queued batch');
-    const response = batch.response(this.#partsSent, this.spec.watchId, this.#firstFrom);
+    const response = batch.response(this.#partsSent, this.id, this.#firstFrom);
     const bytes = batch.partBytes(this.#partsSent);
     this.#partsSent++;
     // A partly sent batch must be completed. Only what follows it can be replaced.

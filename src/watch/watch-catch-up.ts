@@ -119,7 +119,7 @@ export class WatchCatchUp {
       const anyway = !isLogged(watch);
       if (!this.#host.queueRest(watch, batch, watch.sentTo, anyway)) return this.#tooLarge(watch);
     }
-    const response = batch?.response(0, watch.spec.watchId, watch.sentTo);
+    const response = batch?.response(0, watch.id, watch.sentTo);
     watch.coveredTo = to;
     if (batch !== undefined) {
       watch.sentTo = batch.to;

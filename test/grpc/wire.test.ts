@@ -1,6 +1,6 @@
 // The rules and limits of src/grpc/wire, frame by frame.
 import { Metadata } from '@grpc/grpc-js';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { grpcLimits } from '../../src/grpc/limits.ts';
 import { errorCodes, frameFlags, frameTypes, settingIds } from '../../src/grpc/wire/frames.ts';
@@ -35,6 +35,20 @@ describe('calls', () => {
     const peer = new WirePeer();
     await peer.send(...times(100, echo));
     expect([peer.writes, peer.dataOf(199), peer.endOf(199), peer.openCalls]).toEqual([1, hello, 'status 0', 0]);
+  });
+
+  it('that are answered in many turns use the memory of one write again', async () => {
+    const peer = new WirePeer();
+    await peer.send(wide, openOf(1, 'Hold'));
+    const write = vi.spyOn(peer, 'write');
+    const answers = Array.from({ length: 10 }, (_, i) => Buffer.alloc(10_000, i));
+    for (const answer of answers) {
+      heldIn(peer).write(answer);
+      await peer.pass(0);
+    }
+    expect(peer.dataOf(1).equals(Buffer.concat(answers.map((answer) => messageOf(answer))))).toBe(true);
+    // The first write also has the headers.
+    expect(new Set(write.mock.calls.slice(1).map(([{ buffer }]) => buffer)).size).toBe(1);
   });
 
   it('reach their handler if the client closes the connection in the same turn', async () => {
@@ -203,6 +217,30 @@ describe('a client that reads nothing', () => {
     peer.reads = true;
     await peer.pass(0);
     expect([peer.isPaused, sent, peer.dataOf(1).length]).toEqual([false, 1, 2_000_005]);
+  });
+
+  it('later gets its own answer, whatever others were sent meanwhile', async () => {
+    const [slow, quick] = [new WirePeer(), new WirePeer()];
+    for (const peer of [slow, quick]) await peer.send(wide, openOf(1, 'Hold'));
+    slow.reads = false;
+    const answer = Buffer.alloc(10_000, 1);
+    heldIn(slow).write(answer);
+    await slow.pass(0);
+    heldIn(quick).write(Buffer.alloc(9_000, 2));
+    await quick.pass(0);
+    slow.reads = true;
+    expect(slow.dataOf(1).equals(messageOf(answer))).toBe(true);
+  });
+
+  it('does not hold a large buffer for a small answer', async () => {
+    const [slow, quick] = [new WirePeer(), new WirePeer()];
+    for (const peer of [slow, quick]) await peer.send(wide, openOf(1, 'Hold'));
+    heldIn(quick).write(Buffer.alloc(60_000));
+    await quick.pass(0);
+    const write = vi.spyOn(slow, 'write');
+    heldIn(slow).write(Buffer.alloc(9_000));
+    await slow.pass(0);
+    expect(write.mock.calls[0]?.[0].buffer.byteLength).toBeLessThan(20_000);
   });
 
   it('gets no new stream from the limit of unsent bytes on', async () => {

@@ -1,5 +1,6 @@
 import { frameFlags, frameHeadBytes, frameTypes, payloadBytesMax } from './frames.ts';
 import { noTable } from './hpack.ts';
+import { returnWhenWritten, takeBuffer } from './spare-buffers.ts';
 import type { Turn } from './turn.ts';
 
 /** What a connection needs of its socket. */
@@ -7,7 +8,7 @@ export interface WireSocket {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
   readonly writableLength: number;
-  write(bytes: Uint8Array): unknown;
+  write(bytes: Uint8Array, onWritten?: (error?: Error | null) => void): unknown;
   end(): unknown;
   destroy(): unknown;
   pause(): unknown;
@@ -27,6 +28,8 @@ export interface FrameWriterOptions {
 
 const empty = Buffer.alloc(0);
 const bufferBytesMin = 256;
+/** The most that is allocated on a guess. */
+const guessedBytesMax = 64 * 1024;
 
 /** Gathers the frames of one connection, for one write in each turn. */
 export class FrameWriter {
@@ -60,9 +63,7 @@ export class FrameWriter {
     const at = this.#length;
     const end = at + frameHeadBytes + length;
     if (end > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(
-        Math.max(end, 2 * at, Math.min(this.#lastLength, payloadBytesMax), bufferBytesMin),
-      );
+      const larger = takeBuffer(Math.max(end, 2 * at, Math.min(this.#lastLength, guessedBytesMax), bufferBytesMin));
       if (at > 0) this.#buffer.copy(larger, 0, 0, at);
       this.#buffer = larger;
     }
@@ -127,11 +128,12 @@ export class FrameWriter {
     this.#isDue = false;
     if (this.#length > 0) {
       const bytes = this.#buffer.subarray(0, this.#length);
+      const onWritten = returnWhenWritten(this.#buffer);
       // An idle connection keeps no buffer.
       this.#buffer = empty;
       this.#lastLength = this.#length;
       this.#length = 0;
-      if (!this.#isClosed) socket.write(bytes);
+      if (!this.#isClosed) socket.write(bytes, onWritten);
     }
     if (this.#isClosed) return;
     const { writableLength } = socket;

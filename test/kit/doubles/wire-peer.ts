@@ -8,6 +8,11 @@ import type { WireSocket } from '../../../src/grpc/wire/frame-writer.ts';
 import { WireServer } from '../../../src/grpc/wire/wire-server.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
 
+interface Written {
+  readonly bytes: Uint8Array;
+  readonly onWritten: (() => void) | undefined;
+}
+
 export interface SeenFrame {
   readonly type: number;
   readonly flags: number;
@@ -63,7 +68,7 @@ export class WirePeer extends EventEmitter implements WireSocket {
   isDestroyed = false;
   /** False: what the server writes stays in the socket. */
   #reads = true;
-  #unread: Buffer[] = [];
+  #unread: Written[] = [];
   #block: Buffer[] = [];
   readonly #decoder = new HeaderDecoder();
   readonly #reader = new FrameReader((type, flags, id, payload) => {
@@ -96,7 +101,7 @@ export class WirePeer extends EventEmitter implements WireSocket {
   }
 
   get writableLength(): number {
-    return this.#unread.reduce((sum, { length }) => sum + length, 0);
+    return this.#unread.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
   /** The code of the server's GOAWAY; undefined: it has sent none. */
@@ -107,7 +112,7 @@ export class WirePeer extends EventEmitter implements WireSocket {
   set reads(reads: boolean) {
     this.#reads = reads;
     if (!reads || this.#unread.length === 0) return;
-    for (const bytes of this.#unread.splice(0)) this.#reader.read(bytes);
+    for (const written of this.#unread.splice(0)) this.#take(written);
     this.emit('drain');
   }
 
@@ -143,11 +148,17 @@ export class WirePeer extends EventEmitter implements WireSocket {
     return status ? `status ${status['grpc-status']}` : reset && `reset ${reset.payload.readUInt32BE(0)}`;
   }
 
-  write(bytes: Uint8Array): void {
+  write(bytes: Uint8Array, onWritten?: () => void): void {
     if (this.isEnded || this.isDestroyed) throw new Error('the server has written after the end');
     this.writes += 1;
-    if (this.#reads) this.#reader.read(Buffer.from(bytes));
-    else this.#unread.push(Buffer.from(bytes));
+    if (this.#reads) this.#take({ bytes, onWritten });
+    // No copy, as in a real socket.
+    else this.#unread.push({ bytes, onWritten });
+  }
+
+  #take({ bytes, onWritten }: Written): void {
+    this.#reader.read(Buffer.from(bytes));
+    onWritten?.();
   }
 
   end(): void {

@@ -1,0 +1,29 @@
+/** Smaller ones are slices of Node's own pool. */
+const bytesMin = 4 * 1024;
+const bytesMax = 128 * 1024;
+const countMax = 32;
+
+const spares: Buffer<ArrayBuffer>[] = [];
+
+/**
+ * Memory for a write, used again where possible. V8 counts buffers towards its old generation, so a new one for each
+ * write to many watchers can cause several full collections a second. The result may be longer, and is not cleared.
+ */
+export function takeBuffer(bytes: number): Buffer<ArrayBuffer> {
+  const spare = isWorthKeeping(bytes) ? spares.pop() : undefined;
+  // Others are dropped. With a much longer one, a client that does not read would hold more memory than is counted.
+  const fits = spare !== undefined && spare.length >= bytes && spare.length <= 2 * bytes;
+  return fits ? spare : Buffer.allocUnsafe(bytes);
+}
+
+/** The callback for the last write of a buffer. Undefined: it is not worth keeping. */
+export function returnWhenWritten(buffer: Buffer<ArrayBuffer>): ((error?: Error | null) => void) | undefined {
+  if (!isWorthKeeping(buffer.length)) return undefined;
+  return (error) => {
+    if (!error && spares.length < countMax) spares.push(buffer);
+  };
+}
+
+function isWorthKeeping(bytes: number): boolean {
+  return bytes >= bytesMin && bytes <= bytesMax;
+}
