@@ -83,12 +83,17 @@ export async function addNode(sandbox: Sandbox, number: number, images: readonly
       ip link set pods up
       cd ${folder}
       containerd --config containerd.toml --log-level warn &
-      for image in pause.tar.gz ${images.join(' ')}; do gzip -dc $image | ${ctr} import -; done
-      exec kubelet --config kubelet.json --kubeconfig ../.kube/config --node-ip ${address}`),
+      for image in pause.tar.gz ${images.join(' ')}; do ${retrying(`gzip -dc $image | ${ctr} import -`)}; done
+      ${retrying(`kubelet --config kubelet.json --kubeconfig ../.kube/config --node-ip ${address}`)}`),
   );
   await sandbox.untilSucceeds(`kubectl wait --for=condition=Ready node/${name}`, node);
   await sandbox.outputOf(`kubectl create -f ${folder}/volume.json`);
   return ctr;
+}
+
+/** ctr and the kubelet give up if containerd is late. On a real node, systemd starts the kubelet again too. */
+function retrying(command: string): string {
+  return `tries=0; until ${command}; do [ $((tries += 1)) -lt 10 ] || exit 1; sleep 1; done`;
 }
 
 function writing(file: string, value: unknown): string {

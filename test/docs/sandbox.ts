@@ -118,7 +118,9 @@ export class Sandbox {
     try {
       await vi.waitFor(() => this.outputOf(script), { timeout: 90_000, interval: 1_000 });
     } catch (cause) {
-      throw new Error(`\`${server.line}\` has printed:\n${server.output}`, { cause });
+      // The summary of a run shows only the start of a message.
+      const last = `The server's output ends with: ${server.output.slice(-350)}`;
+      throw new Error(`${last}\n\`${server.line}\` has printed:\n${server.output}`, { cause });
     }
   }
 
