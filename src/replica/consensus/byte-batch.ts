@@ -14,6 +14,10 @@ export class ByteBatch {
   #parts: Uint8Array[] = [];
   #length = 0;
 
+  get isEmpty(): boolean {
+    return this.#parts.length === 0;
+  }
+
   /** Do not change the bytes before `finish` has copied them. */
   add(bytes: Uint8Array): ByteRange {
     const range: ByteRange = { at: this.#length, length: bytes.length };

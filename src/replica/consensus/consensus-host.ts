@@ -135,8 +135,9 @@ export class ConsensusHost {
   #tellStatus({ core, logBytes, peers } = this.#consensus.status()): void {
     this.#toldCommit = core?.commit;
     this.#ticksToStatus = statusTicks;
-    const status: ConsensusStatus = { core, logBytes, peers };
-    this.#link.tell(() => ({ kind: 'status', status }));
+    const json = JSON.stringify({ core, logBytes, peers } satisfies ConsensusStatus);
+    const connected = peers.filter((peer) => peer.connected).map(({ memberId }) => memberId);
+    this.#link.tell(() => ({ kind: 'status', json, connected }));
   }
 
   #told(tell: ConsensusTell, bytes: ArrayBuffer): void {

@@ -3,13 +3,17 @@ import type { Entry, LogBase, MemberId } from '../../raft/types.ts';
 import type { Forwarded, IncomingSnapshot } from '../../transport/types.ts';
 import { type ByteBatch, type ByteRange, bytesOf } from './byte-batch.ts';
 import type { ConsensusTurn } from './consensus-turn.ts';
-import type { ConsensusEvents, ConsensusPort, ConsensusStatus } from './consensus-port.ts';
+import type { ConsensusEvents, ConsensusPort } from './consensus-port.ts';
 import type { PlainError } from './plain-error.ts';
 
 type Packed<T, Key extends keyof T> = Omit<T, Key> & Readonly<Record<Key, ByteRange>>;
 type PackedEntry = Packed<Entry, 'data'>;
 type PackedForwarded = Packed<Forwarded, 'body'>;
-type PackedTurn = Omit<ConsensusTurn, 'committed'> & { readonly committed: readonly PackedEntry[] };
+/** Without what is empty, since the receiver pays for each property. */
+type PackedTurn = { -readonly [Key in Exclude<keyof ConsensusTurn, 'committed'>]?: ConsensusTurn[Key] } & {
+  commit: number;
+  committed?: readonly PackedEntry[];
+};
 
 /** Ticks between two `beat` messages of the serving side. Each message wakes the other thread, so there are few. */
 export const beatTicks = 10;
@@ -78,7 +82,8 @@ export type ToldEvent = 'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'o
 export type ServingTell =
   | Calls<ConsensusEvents, ToldEvent | 'onSnapshotDurable' | 'onUnsent' | 'onLate'>
   | { readonly kind: 'facts'; readonly durableIndex: number; readonly keptBytes: number }
-  | { readonly kind: 'status'; readonly status: ConsensusStatus }
+  /** A ConsensusStatus as JSON: most are replaced before anybody asks, and a text costs little to receive. */
+  | { readonly kind: 'status'; readonly json: string; readonly connected: readonly MemberId[] }
   | { readonly kind: 'turn'; readonly turn: PackedTurn }
   | { readonly kind: 'tick'; readonly stalled: boolean }
   | {
@@ -96,13 +101,38 @@ export function carryOut<T>(target: T, call: { readonly kind: keyof T; readonly 
 }
 
 export function packTurn(turn: ConsensusTurn, bytes: ByteBatch): PackedTurn {
-  const committed = turn.committed.map(({ index, term, hash, data }) => ({ index, term, hash, data: bytes.add(data) }));
-  return { ...turn, committed };
+  const packed: PackedTurn = { commit: turn.commit };
+  if (turn.committed.length > 0) {
+    packed.committed = turn.committed.map(({ index, term, hash, data }) => ({
+      index,
+      term,
+      hash,
+      data: bytes.add(data),
+    }));
+  }
+  if (turn.proposed.length > 0) packed.proposed = turn.proposed;
+  if (turn.confirmedReads.length > 0) packed.confirmedReads = turn.confirmedReads;
+  if (turn.voidedReads.length > 0) packed.voidedReads = turn.voidedReads;
+  if (turn.snapshotsWanted.length > 0) packed.snapshotsWanted = turn.snapshotsWanted;
+  if (turn.transfersEnded.length > 0) packed.transfersEnded = turn.transfersEnded;
+  if (turn.softState !== undefined) packed.softState = turn.softState;
+  if (turn.membership !== undefined) packed.membership = turn.membership;
+  return packed;
 }
 
 export function unpackTurn(turn: PackedTurn, buffer: ArrayBuffer): ConsensusTurn {
-  const committed = turn.committed.map((entry) => ({ ...entry, data: bytesOf(buffer, entry.data) }));
-  return { ...turn, committed };
+  const { committed = [] } = turn;
+  return {
+    commit: turn.commit,
+    committed: committed.map(({ index, term, hash, data }) => ({ index, term, hash, data: bytesOf(buffer, data) })),
+    proposed: turn.proposed ?? [],
+    confirmedReads: turn.confirmedReads ?? [],
+    voidedReads: turn.voidedReads ?? [],
+    snapshotsWanted: turn.snapshotsWanted ?? [],
+    transfersEnded: turn.transfersEnded ?? [],
+    softState: turn.softState,
+    membership: turn.membership,
+  };
 }
 
 export function packForwarded(forwarded: readonly Forwarded[], bytes: ByteBatch): PackedForwarded[] {

@@ -44,7 +44,7 @@ export interface ConsensusStart {
   readonly sponsors: readonly PeerAddress[];
 }
 
-/** The status of the consensus side, for operators and the flusher. */
+/** The status of the consensus side, for operators and the flusher. It crosses threads as JSON. */
 export interface ConsensusStatus {
   /** Undefined before the start. */
   readonly core: RaftStatus | undefined;

@@ -64,7 +64,8 @@ export class RemoteConsensus implements ConsensusPort {
   readonly #link: ThreadLink<ConsensusAsk, ConsensusTell, ServingAsk, ServingTell>;
   readonly #gate: TickGate;
   #events: ConsensusEvents | undefined;
-  #status: ConsensusStatus = { core: undefined, logBytes: 0, peers: [] };
+  /** JSON until somebody asks for it. */
+  #status: ConsensusStatus | string = { core: undefined, logBytes: 0, peers: [] };
   #statusMs = 0;
   readonly #connected = new Set<MemberId>();
   #durableIndex = 0;
@@ -150,6 +151,7 @@ export class RemoteConsensus implements ConsensusPort {
 
   /** If the other thread has been silent for two election timeouts, the leader is unknown. */
   status(): ConsensusStatus {
+    if (typeof this.#status === 'string') this.#status = JSON.parse(this.#status) as ConsensusStatus;
     const { core } = this.#status;
     const { clock, times } = this.#options;
     if (core === undefined || clock.monotonicMs() - this.#statusMs <= 2 * times.electionTimeoutMs) return this.#status;
@@ -219,7 +221,7 @@ export class RemoteConsensus implements ConsensusPort {
         this.#keptBytes = tell.keptBytes;
         return;
       case 'status':
-        return this.#knowStatus(tell.status);
+        return this.#knowStatus(tell.json, tell.connected);
       case 'turn':
         return this.#halted ? undefined : events.onTurn(unpackTurn(tell.turn, bytes));
       case 'tick':
@@ -235,11 +237,11 @@ export class RemoteConsensus implements ConsensusPort {
     }
   }
 
-  #knowStatus(status: ConsensusStatus): void {
-    this.#status = status;
+  #knowStatus(json: string, connected: readonly MemberId[]): void {
+    this.#status = json;
     this.#statusMs = this.#options.clock.monotonicMs();
     this.#connected.clear();
-    for (const peer of status.peers) if (peer.connected) this.#connected.add(peer.memberId);
+    for (const peer of connected) this.#connected.add(peer);
   }
 
   async #asked(ask: ServingAsk): Promise<unknown> {

@@ -12,7 +12,7 @@ export interface Endpoint {
 }
 
 type Packet<Ask, Tell> =
-  | { readonly kind: 'tells'; readonly tells: readonly Tell[]; readonly bytes: ArrayBuffer }
+  | { readonly kind: 'tells'; readonly tells: readonly Tell[]; readonly bytes?: ArrayBuffer }
   | { readonly kind: 'ask'; readonly id: number; readonly ask: Ask }
   | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'failure'; readonly id: number; readonly error: PlainError }
@@ -28,6 +28,8 @@ export interface ThreadLinkOptions<AskIn, TellIn> {
   /** A handler threw an error: an invariant is broken. */
   readonly onFatal: (error: unknown) => void;
 }
+
+const noBytes = new ArrayBuffer(0);
 
 interface Pending {
   readonly resolve: (value: unknown) => void;
@@ -76,6 +78,8 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     if (this.#tells.length === 0 || this.#closed) return;
     const tells = this.#tells;
     this.#tells = [];
+    // Most batches have no bytes, and even an empty buffer takes time to transfer.
+    if (this.#bytes.isEmpty) return this.#post({ kind: 'tells', tells }, []);
     const bytes = this.#bytes.finish();
     this.#post({ kind: 'tells', tells, bytes }, [bytes]);
   }
@@ -149,7 +153,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
   #handle(packet: Packet<AskIn, TellIn>): void {
     switch (packet.kind) {
       case 'tells':
-        return this.#options.onTells(packet.tells, packet.bytes);
+        return this.#options.onTells(packet.tells, packet.bytes ?? noBytes);
       case 'ask':
         return this.#answer(packet.id, this.#options.onAsk(packet.ask), () => []);
       case 'pull':
