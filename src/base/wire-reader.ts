@@ -1,3 +1,4 @@
+import { asciiText } from './ascii-text.ts';
 import type { Uint64, WireType } from './wire-writer.ts';
 
 const fieldNumberMax = 536_870_911;
@@ -28,8 +29,6 @@ export class WireError extends Error {
  */
 export class WireReader {
   readonly #bytes: Uint8Array;
-  /** The same memory; made only where text is read, since making it costs more than reading a small message. */
-  #text: Buffer | undefined;
   readonly #end: number;
   #at: number;
   #field = 0;
@@ -190,11 +189,8 @@ export class WireReader {
     const start = this.#at;
     this.#at = end;
     if (start === end) return '';
-    if (isAscii(this.#bytes, start, end)) {
-      const bytes = this.#bytes;
-      this.#text ??= Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-      return this.#text.toString('latin1', start, end);
-    }
+    const ascii = asciiText(this.#bytes, start, end);
+    if (ascii !== undefined) return ascii;
     try {
       return utf8.decode(this.#bytes.subarray(start, end));
     } catch {
@@ -230,11 +226,4 @@ export class WireReader {
     if (this.#wireType === wireType) return;
     throw new WireError(`field ${this.#field} has wire type ${this.#wireType}, expected ${wireType}`, this.#at);
   }
-}
-
-function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
-  for (let at = start; at < end; at += 1) {
-    if ((bytes[at] as number) >= 0x80) return false;
-  }
-  return true;
 }

@@ -190,8 +190,8 @@ export class CoreState {
   /** Queues a message. It leaves once the hard state is durable, which it is but for the start of a term. */
   send(draft: Draft): void {
     const { durableHardVersion, hardVersion } = this.durability;
-    const head = { from: this.id, fromBoot: this.config.boot, toBoot: this.boots.of(draft.to) };
-    const queued = this.#outbox.push({ ...draft, ...head }, hardVersion, durableHardVersion);
+    const message = { from: this.id, fromBoot: this.config.boot, toBoot: this.boots.of(draft.to), ...draft };
+    const queued = this.#outbox.push(message, hardVersion, durableHardVersion);
     if (!queued) this.drop('outbox-full');
   }
 

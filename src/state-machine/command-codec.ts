@@ -129,8 +129,8 @@ function decodeWithIdentity(bytes: Uint8Array): DecodedCommand {
     const kind = readChoice(reader, kinds, 'command kind');
     assert(isChosen === (kind === 'register-chosen'), () => `command: ${kind} with the format of another`);
     const body = { kind, ...chosen, ...shapeOf(kind).read(reader) } as CommandBody;
-    const command = { actor, origin, reason, requestId, body };
-    return { command: allowedAt === undefined ? command : { allowedAt, ...command }, identity };
+    if (allowedAt === undefined) return { command: { actor, origin, reason, requestId, body }, identity };
+    return { command: { allowedAt, actor, origin, reason, requestId, body }, identity };
   });
 }
 

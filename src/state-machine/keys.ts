@@ -28,6 +28,7 @@ const historyLetter = historyPrefix.charCodeAt(0);
 const slash = 0x2f;
 const numberDigits = 14;
 const indexDigits = 4;
+const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 /** Of a record of a table. */
 export const tableIdLengthMax = 1_024;
 /** Of any record. */
@@ -199,7 +200,16 @@ function parts(text: string): string[] {
 }
 
 function fixedNumber(value: number): string {
-  return value.toString(16).padStart(numberDigits, '0');
+  // `toString(16)` is slow for numbers as large as the ids of leases.
+  const low = value >>> 0;
+  return hexOf((value - low) / 2 ** 32, numberDigits - 8) + hexOf(low, 8);
+}
+
+/** @param digits Even, and at most 8. */
+function hexOf(word: number, digits: number): string {
+  let text = '';
+  for (let shift = 4 * digits - 8; shift >= 0; shift -= 8) text += hexOfByte[(word >>> shift) & 0xff];
+  return text;
 }
 
 /** Cuts no parts from the key, since up to half of all records have such a key. */

@@ -270,6 +270,7 @@ describe('keys', () => {
         expect(parseKey(lostKey(a, instanceText(name)))).toEqual({ kind: 'lost', sessionId: a, name });
         const index = b % 1_000;
         expect(parseKey(historyKey(a, index))).toEqual({ kind: 'history', revision: a, index });
+        expect(leaseKey(a)).toBe(`b/${a.toString(16).padStart(14, '0')}`);
         expect(leaseKey(a) < leaseKey(b)).toBe(a < b);
         expect(historyKey(a, 999) < historyKey(b, 0)).toBe(a < b);
       }),

@@ -139,8 +139,17 @@ export class WriteCalls {
     onOutcome: (outcome: WriteOutcome) => void,
     { deadlineMs = Number.POSITIVE_INFINITY, isRepeatable = false, weight = 0 }: CallTerms = {},
   ): void {
-    const state = { proposed: false, isInDoubt: false, settled: false };
-    const call: Call = { command, source, onOutcome, deadlineMs, isRepeatable, weight, ...state };
+    const call: Call = {
+      command,
+      source,
+      onOutcome,
+      deadlineMs,
+      isRepeatable,
+      weight,
+      proposed: false,
+      isInDoubt: false,
+      settled: false,
+    };
     if (source !== 'own') {
       if (this.#open >= writeBounds.callsMax || this.#openBytes + command.length > writeBounds.callBytesMax) {
         onOutcome({ ok: false, error: new RollcallError('OVERLOADED', 'too many writes wait', { retryAfterMs: 50 }) });

@@ -1,0 +1,32 @@
+/** Names, tags and zones are shorter. */
+export const rememberedBytesMax = 24;
+/** By the hash of their bytes. Of two texts with one hash, the later one stays. */
+const remembered = Array.from({ length: 4_096 }, () => '');
+
+/**
+ * The text of these bytes; undefined unless they are ASCII. Most short texts recur, and to compare one costs less than
+ * the call into Node.js that makes a string.
+ */
+export function asciiText(bytes: Uint8Array, start: number, end: number): string | undefined {
+  let hash = 0;
+  for (let at = start; at < end; at += 1) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x80) return undefined;
+    hash = (hash * 31 + byte) & 0xffffff;
+  }
+  if (end - start > rememberedBytesMax) return newText(bytes, start, end);
+  const place = hash % remembered.length;
+  const known = remembered[place] as string;
+  if (known.length === end - start && standsAt(known, bytes, start)) return known;
+  return (remembered[place] = newText(bytes, start, end));
+}
+
+function standsAt(text: string, bytes: Uint8Array, start: number): boolean {
+  for (let i = 0; i < text.length; i += 1) if (text.charCodeAt(i) !== bytes[start + i]) return false;
+  return true;
+}
+
+function newText(bytes: Uint8Array, start: number, end: number): string {
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return buffer.toString('latin1', start, end);
+}
