@@ -8,13 +8,10 @@ const remembered = Array.from({ length: 4_096 }, () => '');
  * the call into Node.js that makes a string.
  */
 export function asciiText(bytes: Uint8Array, start: number, end: number): string | undefined {
-  let hash = 0;
-  for (let at = start; at < end; at += 1) {
-    const byte = bytes[at] as number;
-    if (byte >= 0x80) return undefined;
-    hash = (hash * 31 + byte) & 0xffffff;
-  }
+  for (let at = start; at < end; at += 1) if ((bytes[at] as number) >= 0x80) return undefined;
   if (end - start > rememberedBytesMax) return newText(bytes, start, end);
+  let hash = 0;
+  for (let at = start; at < end; at += 1) hash = (hash * 31 + (bytes[at] as number)) & 0xffffff;
   const place = hash % remembered.length;
   const known = remembered[place] as string;
   if (known.length === end - start && standsAt(known, bytes, start)) return known;
