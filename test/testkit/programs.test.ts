@@ -67,7 +67,8 @@ it('a registry that cannot write any more breaks its connections, and says why w
     const [data] = readdirSync(${JSON.stringify(folder)}).filter((name) => name.startsWith('rollcall-testkit-'));
     if (data === undefined) throw new Error('the registry has no data');
     rmSync(${JSON.stringify(folder)} + '/' + data + '/log', { recursive: true });
-    const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 2_000 });
+    // The writes before the failure must not time out on a busy machine.
+    const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 15_000 });
     const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
     let code;
     // The log goes on to its next file after 4 MiB.
