@@ -1,4 +1,4 @@
-/** Names, tags and zones are shorter. */
+/** Most names, tags and zones are shorter. */
 export const rememberedBytesMax = 24;
 /** By the hash of their bytes. Of two texts with one hash, the later one stays. */
 const remembered = Array.from({ length: 4_096 }, () => '');
