@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
+import { RunJoiner } from '../state-machine/run-joiner.ts';
 import { StateHash } from '../state-machine/state-hash.ts';
 import type { DiskSpace } from '../storage/disk-space.ts';
 import { BlockPacker } from '../storage/flat-blocks.ts';
@@ -95,9 +96,15 @@ export async function checkFlat(
       startMs = clock.monotonicMs();
     }
   }
+  const joiner = new RunJoiner({
+    add: (key, value) => {
+      if (packer.add(key, value)) packer.take();
+      return false;
+    },
+  });
   const add = (key: string, value: Uint8Array): void => {
     hash.add(key, value);
-    if (packer.add(key, value)) packer.take();
+    joiner.add(key, value);
   };
   try {
     const sink = { begin: () => undefined, add, finish: () => ({ stateHash: hash.hex() }) };
@@ -105,6 +112,7 @@ export async function checkFlat(
   } finally {
     await snapshot.close();
   }
+  joiner.finish();
   packer.take();
   if (packer.checksum === checksum) return;
   throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');

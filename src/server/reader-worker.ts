@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { SystemClock } from '../base/system-clock.ts';
-import { BlockPacker, blockHeadBytes } from '../storage/flat-blocks.ts';
 import { LevelStateStore } from '../storage/level-state-store.ts';
 
 /** To the owner: the records of a block, or 'end' after the last one. */
@@ -13,16 +12,14 @@ export type ToReader = ArrayBuffer | 'stop';
 
 /** Blocks that the owner has yet to load. They bound the memory if the owner is the slower one. */
 const blocksAheadMax = 8;
-const batchMax = 1_000;
 
 const owner = must(parentPort, 'owner of the reading thread');
 const returned: ArrayBuffer[] = [];
 let blocksAhead = 0;
 let isStopped = false;
 
-async function send(block: Buffer): Promise<void> {
+async function send(records: Buffer): Promise<void> {
   if (blocksAhead === blocksAheadMax && !isStopped) await once(owner, 'message');
-  const records = block.subarray(blockHeadBytes);
   let memory = returned.pop();
   // With room to spare: a block ends with a record of any size.
   if (memory === undefined || memory.byteLength < records.length) memory = new ArrayBuffer(records.length + 65_536);
@@ -35,12 +32,10 @@ async function send(block: Buffer): Promise<void> {
 async function read(path: string): Promise<void> {
   const store = await LevelStateStore.open(path, new SystemClock());
   try {
-    const packer = new BlockPacker();
-    for await (const batch of store.readAll(batchMax)) {
+    for await (const records of store.readPacked()) {
       if (isStopped) return;
-      for (const { key, value } of batch) if (packer.add(key, must(value, 'stored value'))) await send(packer.take());
+      await send(records);
     }
-    if (!packer.isEmpty) await send(packer.take());
     owner.postMessage('end' satisfies FromReader);
   } finally {
     await store.close();

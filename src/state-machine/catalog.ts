@@ -4,6 +4,7 @@ import { WireWriter } from '../base/wire-writer.ts';
 import type { NamespaceSummary, RecordPacker, ServiceSummary } from './interfaces.ts';
 import { instanceKey, serviceKey } from './keys.ts';
 import type { PersistedRecords } from './persisted-records.ts';
+import { RunWriter } from './record-run.ts';
 import type { ServiceArena } from './service-arena.ts';
 import { SortedStrings } from './sorted-strings.ts';
 import { decodeStrictly, expectFormat } from '../base/strict-decode.ts';
@@ -93,13 +94,13 @@ export class Catalog {
     if (revision > arena.modifyRevision) arena.modifyRevision = revision;
   }
 
-  /** All instances as they are stored: see `HeldRange`. */
+  /** All instances: see `HeldRange`. */
   *pack(packer: RecordPacker): Iterable<void> {
     const arenas = [...this.#namespaces.values()].flatMap(({ services }) => [...services.values()]);
+    const run = new RunWriter(packer);
     // Keys are not in the order of names: "a-b/" comes before "a/".
     for (const arena of arenas.sort((one, other) => (one.prefix < other.prefix ? -1 : 1))) {
-      const prefix = Buffer.from(instanceKey(arena.namespace, arena.service, ''), 'latin1');
-      for (const slot of arena.slots('')) if (arena.pack(slot, prefix, packer)) yield;
+      yield* arena.pack(packer, run);
     }
   }
 

@@ -1,23 +1,16 @@
-import { assert } from '../base/assert.ts';
+import { assert, must } from '../base/assert.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import { WireWriter } from '../base/wire-writer.ts';
-import { historyKey, setHistoryIndex } from './keys.ts';
+import { begin, causes, ChangeChecker, decodeEvent, readRevision, ServiceNumbers } from './history-record.ts';
 import type { RecordPacker, ServiceName } from './interfaces.ts';
-import { LoadedNames, skipInstanceId, skipText } from './loaded-names.ts';
-import { LoadedView } from './loaded-view.ts';
+import { historyKey } from './keys.ts';
 import type { PersistedRecords } from './persisted-records.ts';
 import { RecordQueue } from './record-queue.ts';
+import { RunReader, RunWriter } from './record-run.ts';
 import { SequenceList } from './sequence-list.ts';
-import { decodeStrictly, readChoice, readFlag } from '../base/strict-decode.ts';
 import type { ChangeCause, ChangeEvent, InstanceName, RemovalCause } from './types.ts';
-import { metaOf } from './view-codec.ts';
 
-const historyFormat = 1;
-/** Who has made the change stands behind the name. */
-const historyFormatOfCause = 2;
-/** The place in a list is the number on disk: append only. */
-const kinds = ['put', 'delete'] as const;
-const causes = ['deregistered', 'lease-expired', 'lease-revoked'] as const satisfies readonly RemovalCause[];
+const keyBytes = historyKey(0, 0).length;
 const writer = new WireWriter();
 
 export interface HistoryBounds {
@@ -39,15 +32,18 @@ interface OfNamespace {
   readonly services: Map<string, SequenceList>;
 }
 
+/** Where the records of one service are entered. */
+interface Lists {
+  readonly all: SequenceList;
+  readonly own: SequenceList;
+}
+
 /**
  * The changes of the last revisions, bounded in revisions and bytes; part of the persisted state. Views are copies of
  * its own, so the arenas may drop theirs at any time.
  *
- *   record = format revision kind namespace service id [wallMs actor origin reason]
- *            (hasBefore [before] view | cause reason before)
- *
- * Its key is its revision and its place within it. A revision is forgotten as a whole: the floor rises at once, though
- * its records go a few with each command, so that no command has to drop very many.
+ * The key of a record is its revision and its place within it. A revision is forgotten as a whole: the floor rises at
+ * once, though its records go a few with each command, so that no command has to drop very many.
  */
 export class History {
   readonly #bounds: HistoryBounds;
@@ -55,8 +51,9 @@ export class History {
   readonly #queue = new RecordQueue(0);
   /** Sequences of the records by namespace and service. */
   readonly #namespaces = new Map<string, OfNamespace>();
-  readonly #loadedNames = new LoadedNames();
-  readonly #loadedView = new LoadedView();
+  #checker = new ChangeChecker();
+  /** During a load: the lists of each service, by its number in the runs. */
+  #numbered: Lists[] = [];
   #floor = 0;
   /** Revisions above the floor that have changed instances: those of other tables do not count. */
   #revisions = 0;
@@ -83,7 +80,7 @@ export class History {
     before: Uint8Array | undefined,
     by?: ChangeCause,
   ): { readonly kept: Uint8Array; readonly before: Uint8Array | undefined } {
-    begin(revision, 'put', name, by).byte(before === undefined ? 0 : 1);
+    begin(writer, revision, 'put', name, by).byte(before === undefined ? 0 : 1);
     if (before !== undefined) writer.sized(before);
     const beforeEnd = writer.length;
     writer.sized(view);
@@ -96,7 +93,7 @@ export class History {
 
   /** Adds a delete; returns what was there in memory that is never written again. */
   delete({ revision, name, cause, reason, before }: Removal, by?: ChangeCause): Uint8Array {
-    begin(revision, 'delete', name, by).byte(causes.indexOf(cause)).sizedString(reason).sized(before);
+    begin(writer, revision, 'delete', name, by).byte(causes.indexOf(cause)).sizedString(reason).sized(before);
     const kept = this.#add(revision, name);
     return kept.subarray(kept.length - before.length);
   }
@@ -154,19 +151,18 @@ export class History {
     }
   }
 
-  /** All changes as they are stored: see `HeldRange`. */
+  /** All changes: see `HeldRange`. */
   *pack(packer: RecordPacker): Iterable<void> {
-    const key = Buffer.from(historyKey(0, 0), 'latin1');
-    let [index, last] = [this.#firstIndex - 1, 0];
-    for (let sequence = this.#queue.first; sequence < this.#queue.next; sequence += 1) {
-      const value = this.#queue.get(sequence);
-      const revision = readRevision(new WireReader(value));
-      index = last === 0 || revision === last ? index + 1 : 0;
-      if (revision !== last) key.write(historyKey(revision, 0), 'latin1');
-      last = revision;
-      setHistoryIndex(key, index);
-      if (packer.addParts(key, value, value.length)) yield;
+    const { first, next } = this.#queue;
+    if (first === next) return;
+    if (packer.add(historyKey(this.#revisionAt(first), this.#firstIndex), this.#queue.get(first))) yield;
+    const run = new RunWriter(packer);
+    const services = new ServiceNumbers();
+    for (let sequence = first + 1; sequence < next; sequence += 1) {
+      const record = this.#queue.get(sequence);
+      if (run.add(services.of(record), record)) yield;
     }
+    if (run.end()) yield;
   }
 
   /**
@@ -175,7 +171,7 @@ export class History {
    * @param mayPass There may be revisions that have changed no instance.
    */
   load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
-    const service = decodeStrictly('history record', record, (reader) => this.#check(reader, record, revision));
+    const service = this.#checker.check(record, revision);
     if (this.#queue.count === 0) {
       // What is there of a revision that has lost its first records is forgotten already.
       this.#floor = index === 0 ? revision - 1 : revision;
@@ -192,49 +188,41 @@ export class History {
     this.#queue.append(record);
   }
 
+  /** A run that follows the loaded records. Keeps its memory, and returns the bytes that a store has of it. */
+  loadRun(run: Uint8Array, mayPass: boolean): number {
+    let storedBytes = 0;
+    let sequence = this.#queue.next;
+    for (const entry = new RunReader(run); entry.next(); sequence += 1) {
+      const { end, number, start } = entry;
+      const revision = readRevision(new WireReader(run, start, end));
+      if (revision !== this.#revision) {
+        assert(mayPass ? revision > this.#revision : revision === this.#revision + 1, 'history out of order');
+        this.#revisions += 1;
+        this.pass(revision);
+      }
+      this.#lastIndex += 1;
+      if (number === this.#numbered.length)
+        this.#numbered.push(this.#listsOf(decodeEvent(run.subarray(start, end)).name));
+      const { all, own } = must(this.#numbered[number], 'service of a change');
+      all.push(sequence);
+      own.push(sequence);
+      storedBytes += keyBytes + end - start;
+    }
+    this.#queue.adopt(run);
+    return storedBytes;
+  }
+
   /** After a load: the history ends where the state stands; an empty one begins there. */
   finishLoad(revision: number, mayPass = false): void {
-    this.#loadedNames.clear();
+    // Frees the names that the load has met.
+    this.#checker = new ChangeChecker();
+    this.#numbered = [];
     if (this.#queue.count === 0) {
       this.#floor = revision;
       this.#revision = revision;
     }
     if (mayPass) this.pass(revision);
     assert(this.#revision === revision, () => `history ends at ${this.#revision}, the state at ${revision}`);
-  }
-
-  /**
-   * Throws unless `apply` can have written the record, and returns its service. Reads what `decodeEvent` reads, but
-   * makes no strings, since a start checks every record.
-   */
-  #check(reader: WireReader, record: Uint8Array, revision: number): ServiceName {
-    const found = readRevision(reader);
-    assert(found === revision, () => `history: revision ${found} at ${revision}`);
-    const kind = readChoice(reader, kinds, 'change');
-    const service = this.#loadedNames.read(reader, record);
-    skipInstanceId(reader, record);
-    if (record[0] === historyFormatOfCause) {
-      reader.varint();
-      for (let texts = 0; texts < 3; texts += 1) skipText(reader, record);
-    }
-    if (kind === 'delete') {
-      readChoice(reader, causes, 'cause');
-      skipText(reader, record);
-    }
-    if (kind === 'delete' || readFlag(reader)) {
-      assert(this.#checkView(reader, record) < revision, 'history: before from the future');
-    }
-    if (kind === 'put') {
-      assert(this.#checkView(reader, record) === revision, 'history: view of another revision');
-    }
-    return service;
-  }
-
-  /** Checks the view that follows, and returns the revision of its last change. */
-  #checkView(reader: WireReader, record: Uint8Array): number {
-    const start = reader.skipSized();
-    this.#loadedView.check(record, start, reader.offset);
-    return this.#loadedView.modifyRevision;
   }
 
   /** Takes what the writer holds. */
@@ -250,7 +238,13 @@ export class History {
   }
 
   /** The next record of the queue is of this service. */
-  #enter({ namespace, service }: ServiceName): void {
+  #enter(name: ServiceName): void {
+    const { all, own } = this.#listsOf(name);
+    all.push(this.#queue.next);
+    own.push(this.#queue.next);
+  }
+
+  #listsOf({ namespace, service }: ServiceName): Lists {
     let found = this.#namespaces.get(namespace);
     if (found === undefined) {
       found = { all: new SequenceList(), services: new Map() };
@@ -261,8 +255,7 @@ export class History {
       sequences = new SequenceList();
       found.services.set(service, sequences);
     }
-    found.all.push(this.#queue.next);
-    sequences.push(this.#queue.next);
+    return { all: found.all, own: sequences };
   }
 
   #mustForget(): boolean {
@@ -294,50 +287,4 @@ export class History {
   #revisionAt(sequence: number): number {
     return readRevision(new WireReader(this.#queue.get(sequence)));
   }
-}
-
-function begin(revision: number, kind: (typeof kinds)[number], name: InstanceName, by?: ChangeCause): WireWriter {
-  writer.reset();
-  writer
-    .byte(by === undefined ? historyFormat : historyFormatOfCause)
-    .varint(revision)
-    .byte(kinds.indexOf(kind))
-    .sizedString(name.namespace)
-    .sizedString(name.service)
-    .sizedString(name.id);
-  if (by === undefined) return writer;
-  return writer.varint(by.wallMs).sizedString(by.actor).sizedString(by.origin).sizedString(by.reason);
-}
-
-function readRevision(reader: WireReader): number {
-  const format = reader.byte();
-  const isKnown = format === historyFormat || format === historyFormatOfCause;
-  assert(isKnown, () => `history record of format ${format}`);
-  return reader.varint();
-}
-
-function decodeEvent(record: Uint8Array): ChangeEvent {
-  return decodeStrictly('history record', record, (reader) => {
-    const revision = readRevision(reader);
-    const kind = readChoice(reader, kinds, 'change');
-    const name = { namespace: reader.sizedString(), service: reader.sizedString(), id: reader.sizedString() };
-    const by = record[0] === historyFormatOfCause ? { by: readCause(reader) } : {};
-    if (kind === 'put') {
-      const before = readFlag(reader) ? reader.sized() : undefined;
-      return { kind, revision, name, view: reader.sized(), before, ...by };
-    }
-    const cause = readChoice(reader, causes, 'cause');
-    const reason = reader.sizedString();
-    const before = reader.sized();
-    return { kind, revision, name, incarnation: metaOf(before).incarnation, cause, reason, before, ...by };
-  });
-}
-
-function readCause(reader: WireReader): ChangeCause {
-  return {
-    wallMs: reader.varint(),
-    actor: reader.sizedString(),
-    origin: reader.sizedString(),
-    reason: reader.sizedString(),
-  };
 }

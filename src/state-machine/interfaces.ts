@@ -62,20 +62,15 @@ export interface FrozenChanges {
   changes(): Iterable<{ readonly key: string; readonly value: Uint8Array | undefined }>;
 }
 
-/** Takes records without a string for their keys. */
 export interface RecordPacker {
-  /**
-   * The key is `keyStart` and the first bytes of `rest`. The last `valueBytes` of `rest` are the value.
-   *
-   * @returns True: it is full, and must be emptied before the next record.
-   */
-  addParts(keyStart: Uint8Array, rest: Uint8Array, valueBytes: number): boolean;
+  /** Copies the value. True: the packer is full, and must be emptied before the next record. */
+  add(key: string, value: Uint8Array): boolean;
 }
 
 /** All records whose keys begin with `prefix`. Use them before the next change. */
 export interface HeldRange {
   readonly prefix: string;
-  /** Adds them in byte order of keys, and yields whenever the packer is full. */
+  /** Adds them in byte order of keys, most of them as runs (record-run.ts), and yields whenever the packer is full. */
   pack(packer: RecordPacker): Iterable<void>;
 }
 
@@ -143,7 +138,10 @@ export interface Registry {
   beginLoad(position: Pick<StatePosition, 'index' | 'term' | 'revision'>, knownHash?: string): void;
   /** Copies what it keeps of the value, so the caller may reuse that memory. */
   addLoaded(key: string, value: Uint8Array): void;
-  /** The same for a value that stands directly behind its key. Much faster for a large state. */
+  /**
+   * The same, and much faster, for a key that stands directly between its length (four bytes, big endian) and its
+   * value. With a known hash it also takes a run.
+   */
   addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void;
   finishLoad(): { readonly stateHash: string };
   /** The records that memory holds as they are stored, in order of their prefixes: instances and their history. */

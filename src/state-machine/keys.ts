@@ -68,13 +68,6 @@ export function historyKey(revision: number, index: number): string {
   return `f/${fixedNumber(revision)}/${index.toString(16).padStart(indexDigits, '0')}`;
 }
 
-/** Changes the index in the bytes of a key of the history. */
-export function setHistoryIndex(key: Uint8Array, index: number): void {
-  for (let digit = 0; digit < indexDigits; digit += 1) {
-    key[key.length - 1 - digit] = '0123456789abcdef'.charCodeAt((index >>> (4 * digit)) & 0xf);
-  }
-}
-
 export function sessionKey(sessionId: number): string {
   return `g/${fixedNumber(sessionId)}`;
 }

@@ -37,7 +37,9 @@ export class LeaseIndex {
   find(leaseId: number): number | undefined {
     const block = this.#blocks[this.#blockOf(leaseId)];
     if (block === undefined) return undefined;
-    const at = firstAbove(block, leaseId - 1);
+    // Right unless a lease before it in the block has ended.
+    const guess = (leaseId - (block.ids[0] as number)) & (blockItemsMax - 1);
+    const at = guess < block.count && block.ids[guess] === leaseId ? guess : firstAbove(block, leaseId - 1);
     return at < block.count && block.ids[at] === leaseId ? block.slots[at] : undefined;
   }
 

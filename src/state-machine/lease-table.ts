@@ -186,9 +186,9 @@ export class LeaseTable {
     this.#members.add(this.#slotOf(leaseId), arena, id);
   }
 
-  /** The same for the instance that a load has appended last. Instances come in the order of their keys. */
-  attachLoaded(leaseId: number, arena: ServiceArena): void {
-    this.#members.append(this.#slotOf(leaseId), arena, arena.count - 1);
+  /** The same for an instance that a load has appended. Instances come in the order of their keys. */
+  attachLoaded(leaseId: number, arena: ServiceArena, slot: number): void {
+    this.#members.append(this.#slotOf(leaseId), arena, slot);
   }
 
   /** The instance is still in its arena. True where the lease is gone with it. */

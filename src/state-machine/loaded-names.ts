@@ -28,10 +28,6 @@ export class LoadedNames {
     this.#known.set(hash, { bytes: Uint8Array.from(record.subarray(start, end)), name });
     return name;
   }
-
-  clear(): void {
-    this.#known.clear();
-  }
 }
 
 /** Throws unless an instance id with its length follows. `record` is what the reader reads. */

@@ -35,9 +35,9 @@ export class PersistedRecords {
     this.#add(key, value);
   }
 
-  /** The same for a value that stands directly behind its key. */
-  loadedPacked(bytes: Uint8Array, keyAt: number, valueAt: number, end: number): void {
-    this.hash.addPacked(bytes, keyAt, valueAt, end);
+  /** The same for a key that stands directly between its length and its value. */
+  loadedPacked(bytes: Uint8Array, keyAt: number, end: number): void {
+    this.hash.addPacked(bytes, keyAt, end);
     this.#bytes += end - keyAt;
   }
 

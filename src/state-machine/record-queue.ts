@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import { RunReader } from './record-run.ts';
 
 const chunkBytesMin = 4 * 1024;
 const chunkBytesMax = 256 * 1024;
@@ -54,21 +55,20 @@ export class RecordQueue {
 
   /** Copies the record in. */
   append(record: Uint8Array): void {
-    if (this.count === this.#places.length) this.#growPlaces();
-    let tail = this.#chunks.at(-1);
+    let tail = this.#chunks[this.#chunks.length - 1];
     // Behind a full chunk even an empty record finds no place: its offset would be in the next one.
     const isFull = this.#tailUsed >= chunkBytesMax;
     if (tail === undefined || isFull || tail.length - this.#tailUsed < record.length) {
       tail = this.#addChunk(record.length);
     }
-    const offset = this.#tailUsed;
-    tail.set(record, offset);
-    this.#tailUsed += record.length;
-    const slot = this.#slot(this.#next);
-    this.#places[slot] = (this.#firstChunk + this.#chunks.length - 1) * chunkBytesMax + offset;
-    this.#lengths[slot] = record.length;
-    this.#next += 1;
-    this.#bytes += record.length;
+    tail.set(record, this.#tailUsed);
+    this.#enter(this.#tailUsed, record.length);
+  }
+
+  /** Appends the entries of a run, whose memory becomes a chunk. */
+  adopt(run: Uint8Array): void {
+    this.#chunks.push(run);
+    for (const entry = new RunReader(run); entry.next(); ) this.#enter(entry.start, entry.end - entry.start);
   }
 
   get(sequence: number): Uint8Array {
@@ -94,6 +94,17 @@ export class RecordQueue {
       this.#chunks.shift();
       this.#firstChunk += 1;
     }
+  }
+
+  /** The next record lies here in the last chunk. */
+  #enter(offset: number, length: number): void {
+    if (this.count === this.#places.length) this.#growPlaces();
+    const slot = this.#slot(this.#next);
+    this.#places[slot] = (this.#firstChunk + this.#chunks.length - 1) * chunkBytesMax + offset;
+    this.#lengths[slot] = length;
+    this.#tailUsed = offset + length;
+    this.#next += 1;
+    this.#bytes += length;
   }
 
   #slot(sequence: number): number {

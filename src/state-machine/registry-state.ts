@@ -167,9 +167,12 @@ export class RegistryState implements Registry {
   }
 
   addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void {
-    if (this.#phase !== 'loading' || !this.#bulk.continues(bytes, keyAt, valueAt, end)) {
+    if (keyAt === valueAt) {
+      assert(this.#phase === 'loading' && this.#knownHash !== undefined, 'a run outside a load with a known hash');
+      this.#records.counted(this.#bulk.run(bytes.subarray(valueAt, end)));
+    } else if (this.#phase !== 'loading' || !this.#bulk.continues(bytes, keyAt, valueAt, end)) {
       this.addLoaded(bytes.toString('latin1', keyAt, valueAt), bytes.subarray(valueAt, end));
-    } else if (this.#knownHash === undefined) this.#records.loadedPacked(bytes, keyAt, valueAt, end);
+    } else if (this.#knownHash === undefined) this.#records.loadedPacked(bytes, keyAt, end);
     else this.#records.counted(end - keyAt);
   }
 

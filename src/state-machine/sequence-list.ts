@@ -13,7 +13,7 @@ export class SequenceList {
   }
 
   get last(): number | undefined {
-    return this.count === 0 ? undefined : this.#items.at(-1);
+    return this.count === 0 ? undefined : this.#items[this.#items.length - 1];
   }
 
   push(sequence: number): void {

@@ -1,5 +1,7 @@
-import { assert } from '../base/assert.ts';
+import { assert, must } from '../base/assert.ts';
 import type { RecordPacker } from './interfaces.ts';
+import { instanceKey } from './keys.ts';
+import type { RunWriter } from './record-run.ts';
 import { SlotArena } from './slot-arena.ts';
 import { bytesHash, SlotCache, textHash } from './slot-cache.ts';
 import { SortedBlocks } from './sorted-blocks.ts';
@@ -83,12 +85,18 @@ export class ServiceArena {
     return bytes.toString('latin1', start + 1, start + 2 + (bytes[start] as number));
   }
 
-  /** Adds an instance as it is stored. True: the packer is full. */
-  pack(slot: number, keyStart: Uint8Array, packer: RecordPacker): boolean {
-    const bytes = this.#records.chunkAt(slot);
-    const idAt = this.#records.startAt(slot) + 1;
-    const rest = new Uint8Array(bytes.buffer, bytes.byteOffset + idAt, this.#records.lengthAt(slot) - 1);
-    return packer.addParts(keyStart, rest, rest.length - 1 - (bytes[idAt - 1] as number));
+  /** Adds the first instance as it is stored, and the others as runs. Yields whenever the packer is full. */
+  *pack(packer: RecordPacker, run: RunWriter): Iterable<void> {
+    let place = 0;
+    for (const slot of this.slots('')) {
+      const isFull =
+        place === 0
+          ? packer.add(instanceKey(this.namespace, this.service, this.idAt(slot)), this.viewAt(slot))
+          : run.add(place, must(this.#records.get(slot), 'record of a slot'));
+      if (isFull) yield;
+      place += 1;
+    }
+    if (run.end()) yield;
   }
 
   /** By byte order of the ids: below 0 where the first comes before the other. */
@@ -136,6 +144,11 @@ export class ServiceArena {
   appendJoined(bytes: Uint8Array, idAt: number, viewAt: number, end: number): void {
     head[0] = viewAt - idAt - 1;
     this.#append(heads[0] as Uint8Array, new Uint8Array(bytes.buffer, bytes.byteOffset + idAt, end - idAt));
+  }
+
+  /** The same for a run. */
+  appendRun(run: Uint8Array): void {
+    this.#order.appendRange(this.count, this.#records.putRun(this.count, run));
   }
 
   delete(id: string): void {
@@ -197,8 +210,8 @@ export class ServiceArena {
   }
 }
 
-/** Valid until the next call. */
-function headOf(id: string): Uint8Array {
+/** What stands before the view in a record. Valid until the next call. */
+export function headOf(id: string): Uint8Array {
   assert(id.length >= 1 && id.length <= idBytesMax, 'length of an id');
   head[0] = id.length - 1;
   for (let i = 0; i < id.length; i += 1) head[1 + i] = id.charCodeAt(i);

@@ -1,12 +1,13 @@
 import { assert } from '../base/assert.ts';
 import { Column } from './column.ts';
+import { entryHeadBytes, RunReader } from './record-run.ts';
 
 const chunkBytesMin = 1024;
 const chunkBytesMax = 256 * 1024;
 /** A chunk costs some memory of its own, and half of the last one is free: together they are least with this. */
 const chunkCostBytes = 512;
 /** Each record in a chunk is preceded by its slot and its length, four bytes each. */
-export const slotHeadBytes = 8;
+export const slotHeadBytes: number = entryHeadBytes;
 const nothing = new Uint8Array(0);
 
 interface Chunk {
@@ -82,6 +83,27 @@ export class SlotArena {
     this.#emptySparse();
   }
 
+  /** For a load: copies a run in, whose numbers are the unused slots from `first` on. Returns the slot after them. */
+  putRun(first: number, run: Uint8Array): number {
+    let tail = this.#chunks[this.#tail];
+    if (tail === undefined || tail.bytes.length - tail.used < run.length) tail = this.#addChunk(run.length);
+    tail.bytes.set(run, tail.used);
+    const starts: number[] = [];
+    for (const entry = new RunReader(run); entry.next(); ) {
+      assert(entry.number === first + starts.length, 'record of another slot');
+      starts.push(tail.used + entry.start);
+    }
+    // From the last one, so that the column grows once.
+    for (let at = starts.length - 1; at >= 0; at -= 1) {
+      this.#places.set((first + at) * 2, this.#tail);
+      this.#places.set((first + at) * 2 + 1, starts[at] as number);
+    }
+    tail.used += run.length;
+    tail.live += run.length;
+    this.#liveBytes += run.length;
+    return first + starts.length;
+  }
+
   /** The slot holds something. */
   delete(slot: number): void {
     assert(this.has(slot), 'delete of an empty slot');
@@ -93,7 +115,7 @@ export class SlotArena {
     const recordLength = record.length + rest.length;
     const length = slotHeadBytes + recordLength;
     let tail = this.#chunks[this.#tail];
-    if (tail === undefined || tail.bytes.length - tail.used < length) tail = this.#addChunk(length);
+    if (tail === undefined || tail.bytes.length - tail.used < length) tail = this.#addChunk(this.#sizeFor(length));
     const head = tail.used;
     tail.bytes.writeUInt32LE(slot, head);
     tail.bytes.writeUInt32LE(recordLength, head + 4);
@@ -119,12 +141,16 @@ export class SlotArena {
     if (!wasSparse && isSparse(chunk) && chunkIndex !== this.#tail) this.#sparse.push(chunkIndex);
   }
 
-  #addChunk(bytesMin: number): Chunk {
-    const full = this.#chunks[this.#tail];
-    if (full !== undefined && isSparse(full)) this.#sparse.push(this.#tail);
+  #sizeFor(bytesMin: number): number {
     let size = chunkBytesMin;
     while (size < chunkBytesMax && size * size < this.#liveBytes * chunkCostBytes) size *= 2;
-    const chunk = { bytes: Buffer.allocUnsafeSlow(size < bytesMin ? bytesMin : size), used: 0, live: 0 };
+    return size < bytesMin ? bytesMin : size;
+  }
+
+  #addChunk(size: number): Chunk {
+    const full = this.#chunks[this.#tail];
+    if (full !== undefined && isSparse(full)) this.#sparse.push(this.#tail);
+    const chunk = { bytes: Buffer.allocUnsafeSlow(size), used: 0, live: 0 };
     this.#tail = this.#freeChunks.pop() ?? this.#chunks.length;
     this.#chunks[this.#tail] = chunk;
     return chunk;

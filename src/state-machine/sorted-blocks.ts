@@ -65,11 +65,7 @@ export class SortedBlocks {
       block = { items: this.#make(blockItemsMin), count: 0 };
       this.#blocks.push(block);
     } else if (block.count === blockItemsMax) block = this.#split(block);
-    if (block.count === block.items.length) {
-      const grown = this.#make(block.count * 2);
-      grown.set(block.items);
-      block.items = grown;
-    }
+    if (block.count === block.items.length) this.#grow(block, block.count + 1);
     if (this.#at < block.count) block.items.copyWithin(this.#at + 1, this.#at, block.count);
     block.items[this.#at] = item;
     block.count += 1;
@@ -81,6 +77,21 @@ export class SortedBlocks {
     this.#block = this.#blocks.length === 0 ? 0 : this.#blocks.length - 1;
     this.#at = this.#blocks[this.#block]?.count ?? 0;
     this.insert(item);
+  }
+
+  /** Inserts the numbers from `first` to before `end` behind all others. Grows each block once. */
+  appendRange(first: number, end: number): void {
+    for (let item = first; item < end; ) {
+      this.append(item);
+      item += 1;
+      const block = this.#blocks[this.#block] as Block;
+      this.#grow(block, block.count + end - item);
+      const { items } = block;
+      let { count } = block;
+      for (; item < end && count < items.length; item += 1, count += 1) items[count] = item;
+      this.#size += count - block.count;
+      block.count = count;
+    }
   }
 
   /** Removes the item at the place sought. */
@@ -114,6 +125,16 @@ export class SortedBlocks {
       else high = middle;
     }
     return low;
+  }
+
+  /** Makes room for so many items, or for as many as a block can hold. */
+  #grow(block: Block, count: number): void {
+    let { length } = block.items;
+    while (length < count && length < blockItemsMax) length *= 2;
+    if (length === block.items.length) return;
+    const grown = this.#make(length);
+    grown.set(block.items);
+    block.items = grown;
   }
 
   /** Makes room in a full block; returns the one that holds the place sought now. */

@@ -20,13 +20,10 @@ export class StateHash {
     addTo(this.#sum, this.#summand);
   }
 
-  /** The same for a value that stands directly behind its key. */
-  addPacked(bytes: Uint8Array, keyAt: number, valueAt: number, end: number): void {
-    const length = keyLengthBytes + end - keyAt;
-    if (length > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(length);
-    this.#scratch.writeUInt32BE(valueAt - keyAt, 0);
-    this.#scratch.set(new Uint8Array(bytes.buffer, bytes.byteOffset + keyAt, end - keyAt), keyLengthBytes);
-    sha256Head(new Uint8Array(this.#scratch.buffer, 0, length), this.#summand);
+  /** The same for a key that stands directly between its length and its value. */
+  addPacked(bytes: Uint8Array, keyAt: number, end: number): void {
+    const start = keyAt - keyLengthBytes;
+    sha256Head(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), this.#summand);
     addTo(this.#sum, this.#summand);
   }
 

@@ -1,19 +1,23 @@
 /*
- * The blocks of a flat file. Numbers are little endian, keys are ASCII.
+ * The blocks of a flat file. Keys are ASCII. Numbers are little endian, except the length of a key: the state hash
+ * reads it where it lies.
  *
  *   block  = length(4) checksum(4) record...
- *   record = keyLength(2) valueLength(4) key value
+ *   record = valueLength(4) keyLength(4) key value
+ *
+ * A record with an empty key holds many: see src/state-machine/record-run.ts.
  *
  * The length counts the records. The checksum is the CRC-32 of all records up to the end of the block, those of earlier
  * blocks included. A block at the wrong place therefore does not match, and the last checksum covers the whole state.
  */
 import { crc32 } from 'node:zlib';
 import type { RecordPacker } from '../state-machine/interfaces.ts';
-import { stateKeyBytesMax, stateValueBytesMax } from './state-envelope.ts';
+import { envelopeHeadBytes, isSealOf, stateKeyBytesMax, stateValueBytesMax } from './state-envelope.ts';
 import type { TakePacked } from './state-store.ts';
 
 export const blockHeadBytes = 8;
-const recordHeadBytes = 6;
+const recordHeadBytes = 8;
+const mismatch = 'a value does not match its envelope';
 
 /** A block ends with the record that reaches this size. To load one takes some milliseconds. */
 export const blockBytesMin: number = 1_024 * 1_024;
@@ -37,48 +41,64 @@ export class BlockPacker implements RecordPacker {
 
   /** True: the block is full, and must be taken before the next record. */
   add(key: string, value: Uint8Array): boolean {
-    const keyAt = this.#begin(key.length, value.length);
-    this.#bytes.write(key, keyAt, 'latin1');
+    const keyAt = this.#reserve(key.length, value.length);
+    this.#writeKey(keyAt, key);
     this.#bytes.set(value, keyAt + key.length);
     return this.#end - blockHeadBytes >= blockBytesMin;
   }
 
-  addParts(keyStart: Uint8Array, rest: Uint8Array, valueBytes: number): boolean {
-    const keyAt = this.#begin(keyStart.length + rest.length - valueBytes, valueBytes);
-    this.#bytes.set(keyStart, keyAt);
-    this.#bytes.set(rest, keyAt + keyStart.length);
+  /** The same for a value in its envelope. Throws unless the envelope matches. */
+  addSealed(key: string, sealed: Buffer): boolean {
+    if (sealed.length < envelopeHeadBytes) throw new Error(mismatch);
+    const keyAt = this.#reserve(key.length, sealed.length - envelopeHeadBytes);
+    // The key and the head then overwrite the envelope. To cut it off first would cost an object.
+    this.#bytes.set(sealed, keyAt + key.length - envelopeHeadBytes);
+    this.#writeKey(keyAt, key);
+    const joined = new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + keyAt, this.#end - keyAt);
+    if (!isSealOf(sealed, joined)) throw new Error(mismatch);
     return this.#end - blockHeadBytes >= blockBytesMin;
   }
 
-  /** Ends the block. Its bytes are valid until the next record is added. */
+  /** Ends the block without a head or a checksum. Its bytes are valid until the next record is added. */
+  takeRecords(): Buffer {
+    const records = this.#bytes.subarray(blockHeadBytes, this.#end);
+    this.#end = blockHeadBytes;
+    return records;
+  }
+
+  /** The same with both, for a file. */
   take(): Buffer {
     const block = this.#bytes.subarray(0, this.#end);
-    this.#checksum = crc32(block.subarray(blockHeadBytes), this.#checksum);
+    this.#checksum = crc32(this.takeRecords(), this.#checksum);
     block.writeUInt32LE(block.length - blockHeadBytes, 0);
     block.writeUInt32LE(this.#checksum, 4);
-    this.#end = blockHeadBytes;
     return block;
   }
 
-  /** Writes the head of a record and makes room for the rest. Returns where its key belongs. */
-  #begin(keyBytes: number, valueBytes: number): number {
+  /** Makes room for a record. Returns where its key belongs. */
+  #reserve(keyBytes: number, valueBytes: number): number {
     const keyAt = this.#end + recordHeadBytes;
-    const end = keyAt + keyBytes + valueBytes;
-    if (end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], end);
-    this.#bytes.writeUInt16LE(keyBytes, this.#end);
-    this.#bytes.writeUInt32LE(valueBytes, this.#end + 2);
-    this.#end = end;
+    this.#end = keyAt + keyBytes + valueBytes;
+    if (this.#end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], this.#end);
     return keyAt;
+  }
+
+  /** Writes the head and the key of the last record. */
+  #writeKey(keyAt: number, key: string): void {
+    this.#bytes.writeUInt32LE(this.#end - keyAt - key.length, keyAt - recordHeadBytes);
+    this.#bytes.writeUInt32BE(key.length, keyAt - 4);
+    this.#bytes.write(key, keyAt, 'latin1');
   }
 }
 
 /** Hands out the records of a block, given without its head. */
 export function unpackRecords(records: Buffer, add: TakePacked): void {
   const { length } = records;
+  const view = new DataView(records.buffer, records.byteOffset, length);
   for (let at = 0; at < length; ) {
     const keyAt = at + recordHeadBytes;
-    const valueAt = keyAt + records.readUInt16LE(at);
-    at = valueAt + records.readUInt32LE(at + 2);
+    const valueAt = keyAt + view.getUint32(at + 4);
+    at = valueAt + view.getUint32(at, true);
     if (at > length) throw new RangeError('a record ends after its block');
     add(records, keyAt, valueAt, at);
   }

@@ -20,7 +20,7 @@ import type { FlatState, StateChange, StateMark, TakePacked } from './state-stor
 /** LevelDB, also that of older versions, ignores this name. */
 export const flatName = 'FLAT';
 
-const magic = Buffer.from('RCFLAT01');
+const magic = Buffer.from('RCFLAT02');
 const sealAt = magic.length + 4;
 const headBytes = sealAt + 32;
 /** The files of LevelDB that hold data. */

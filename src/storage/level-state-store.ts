@@ -4,6 +4,7 @@ import { StorageError } from '../base/errors.ts';
 import { awaitPool } from '../base/system-pool.ts';
 import type { HeldRange } from '../state-machine/interfaces.ts';
 import { FailStop } from './fail-stop.ts';
+import { BlockPacker } from './flat-blocks.ts';
 import { findFlat, type FlatSource, removeFlat, writeFlat } from './flat-file.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
@@ -18,7 +19,7 @@ type LevelBatch = ReturnType<LevelDatabase['batch']>;
 type KeyRange = { readonly gte: string; readonly lt?: string };
 
 const allKeys: KeyRange = { gte: firstStateKey.toString() };
-/** Pairs in one read for the flat file. */
+/** Pairs in one read that fills blocks. */
 const flatBatchMax = 1_000;
 /** Of LevelDB's files. With less, a thread takes longer to start than it saves. */
 export const threadBytesMin: number = 2 * 1_024 * 1_024;
@@ -82,6 +83,16 @@ export class LevelStateStore implements StateStore {
 
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
     return this.#stop.guardEach(readPairs(this.#database, this.#path, batchMax, undefined));
+  }
+
+  /** All records, packed for `unpackRecords`. Each block is valid until the next one is asked for. */
+  async *readPacked(): AsyncIterable<Buffer> {
+    const packer = new BlockPacker();
+    const batches = readSealed(this.#database, this.#path, flatBatchMax, undefined, allKeys);
+    for await (const pairs of this.#stop.guardEach(batches)) {
+      for (const pair of pairs) if (packer.addSealed(pair[0], pair[1])) yield packer.takeRecords();
+    }
+    if (!packer.isEmpty) yield packer.takeRecords();
   }
 
   readInThread(add: TakePacked): Promise<boolean> {
@@ -294,6 +305,18 @@ async function* readPairs(
   snapshot: LevelSnapshot | undefined,
   keys: KeyRange = allKeys,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
+  for await (const pairs of readSealed(database, path, batchMax, snapshot, keys)) {
+    yield pairs.map(([key, sealed]) => ({ key, value: openValue(key, sealed, path) }));
+  }
+}
+
+async function* readSealed(
+  database: LevelDatabase,
+  path: string,
+  batchMax: number,
+  snapshot: LevelSnapshot | undefined,
+  keys: KeyRange,
+): AsyncGenerator<readonly [string, Buffer][], void, undefined> {
   assert(Number.isSafeInteger(batchMax) && batchMax >= 1, () => `batches of at most ${batchMax} pairs`);
   // Measured: a pair takes a quarter less with its key as text, since LevelDB's binding makes a Buffer slowly.
   const range = { ...keys, keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
@@ -305,7 +328,7 @@ async function* readPairs(
       // LevelDB reads on in its own thread while the caller works. A caller that stops early ignores the result.
       next = nextPairs(iterator, path, batchMax);
       next.catch(() => undefined);
-      yield pairs.map(([key, sealed]) => ({ key, value: openValue(key, sealed, path) }));
+      yield pairs;
     }
   } finally {
     await iterator.close();

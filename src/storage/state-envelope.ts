@@ -82,6 +82,15 @@ export function openValue(key: Uint8Array | string, sealed: Buffer, file: string
   return payload;
 }
 
+/** Whether `openValue` would open it. `joined` holds the key and then the payload, so one call of zlib is enough. */
+export function isSealOf(sealed: Buffer, joined: Uint8Array): boolean {
+  return (
+    sealed.length >= envelopeHeadBytes &&
+    sealed[0] === envelopeFormat &&
+    sealed.readUInt32BE(1) === crc32(joined, envelopeFormat)
+  );
+}
+
 function checksum(format: number, key: Uint8Array | string, payload: Uint8Array): number {
   return crc32(payload, crc32(key, format));
 }

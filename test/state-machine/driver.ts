@@ -13,6 +13,7 @@ import {
   stateMachineBounds,
 } from '../../src/state-machine/types.ts';
 import { assertEqual, must } from '../../src/base/assert.ts';
+import { reloadFlat } from './flat-load.ts';
 
 export interface Stamp {
   readonly term?: number;
@@ -132,6 +133,9 @@ export function reload(
     const byKey = reload(contents, position, bounds, 'by-key');
     const packed = reload(contents, position, bounds, 'packed');
     assertEqual(packed.stateHash, byKey.stateHash, 'hash of a packed load');
+    const flat = reloadFlat(packed.state, contents, bounds);
+    assertEqual(flat.storedBytes, byKey.state.storedBytes, 'bytes of a flat load');
+    assertEqual(flat.historyFloor, byKey.state.historyFloor, 'floor of a flat load');
     return packed;
   }
   const state = new RegistryState(bounds);
@@ -142,8 +146,9 @@ export function reload(
       state.addLoaded(key, value);
       continue;
     }
-    const bytes = Buffer.concat([Buffer.from(`..${key}`), value, Buffer.alloc(9, 1)]);
-    state.addPacked(bytes, 2, 2 + key.length, 2 + key.length + value.length);
+    const bytes = Buffer.concat([Buffer.from(`......${key}`), value, Buffer.alloc(9, 1)]);
+    bytes.writeUInt32BE(key.length, 2);
+    state.addPacked(bytes, 6, 6 + key.length, 6 + key.length + value.length);
     // The caller may reuse this memory.
     bytes.fill(0);
   }

@@ -126,8 +126,8 @@ describe('loading', () => {
       const state = new RegistryState(driver.bounds);
       state.beginLoad(driver.state.position);
       const add = (key: string, from = key): void => {
-        const bytes = Buffer.concat([Buffer.from(key), must(contents.get(from), from)]);
-        state.addPacked(bytes, 0, key.length, bytes.length);
+        const bytes = Buffer.concat([Buffer.of(0, 0, 0, key.length), Buffer.from(key), must(contents.get(from), from)]);
+        state.addPacked(bytes, 4, 4 + key.length, bytes.length);
       };
       for (const key of [...contents.keys()].toSorted()) if (key <= 'c/default/web/c') add(key);
       expect(() => add(last, 'c/default/web/c')).toThrow('twice or out of order');

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../src/base/assert.ts';
 import { WireError, WireReader } from '../../src/base/wire-reader.ts';
 import { WireWriter } from '../../src/base/wire-writer.ts';
-import { historyKey, historyPlaceAt, KeyParser, parseKey, setHistoryIndex } from '../../src/state-machine/keys.ts';
+import { historyKey, historyPlaceAt, KeyParser, parseKey } from '../../src/state-machine/keys.ts';
 import { LoadedNames, skipInstanceId, skipText } from '../../src/state-machine/loaded-names.ts';
 import { isInstanceId, isInstanceIdCode } from '../../src/state-machine/names.ts';
 
@@ -44,11 +44,9 @@ describe('names in loaded records', () => {
 });
 
 describe('a key of the history as bytes', () => {
-  it.each([0, 9, 0xa, 0x3e7, 0xffff])('is written and read with the index %i as its text is', (index) => {
+  it.each([0, 9, 0xa, 0x3e7, 0xffff])('is read with the index %i as its text is', (index) => {
     const revision = Number.MAX_SAFE_INTEGER;
-    const key = Buffer.from(historyKey(revision, 0x1234));
-    setHistoryIndex(key, index);
-    expect(key.toString()).toBe(historyKey(revision, index));
+    const key = Buffer.from(historyKey(revision, index));
     expect(historyPlaceAt(key, 0, key.length)).toEqual({ revision, index });
   });
 });

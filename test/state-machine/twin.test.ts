@@ -6,6 +6,7 @@ import { RegistryState } from '../../src/state-machine/registry-state.ts';
 import type { FrozenChanges } from '../../src/state-machine/interfaces.ts';
 import type { ApplyOutcome, ChangeEvent } from '../../src/state-machine/types.ts';
 import { Driver, reload } from './driver.ts';
+import { reloadFlat } from './flat-load.ts';
 import { viewOf } from './dumb-encodings.ts';
 import { recordsOf, stateHashOf } from './dumb-records.ts';
 import { DumbRegistry } from './dumb-registry.ts';
@@ -164,14 +165,16 @@ describe('RegistryState and a dumb registry', () => {
         release();
 
         // What was flushed and the entries after it give the same state, whatever was flushed.
-        const loaded = reload(store, stored, driver.bounds);
+        const packed = reload(store, stored, driver.bounds).state;
         const tail = driver.entries.filter((entry) => entry.index > stored.index);
-        for (const entry of tail) loaded.state.apply(entry);
-        expect(loaded.state.stateHash()).toBe(state.stateHash());
-        expectReads(loaded.state, dumb);
-        expect(loaded.state.historyFloor).toBe(state.historyFloor);
-        expectChanges(loaded.state, dumb, from, dumb.revision);
-        expectChanges(loaded.state, dumb, state.historyFloor, from);
+        for (const loaded of [packed, reloadFlat(packed, store, driver.bounds)]) {
+          for (const entry of tail) loaded.apply(entry);
+          expect(loaded.stateHash()).toBe(state.stateHash());
+          expectReads(loaded, dumb);
+          expect(loaded.historyFloor).toBe(state.historyFloor);
+          expectChanges(loaded, dumb, from, dumb.revision);
+          expectChanges(loaded, dumb, state.historyFloor, from);
+        }
       }),
       { numRuns: 150, seed: 20_261_121 },
     );

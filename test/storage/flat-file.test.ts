@@ -53,7 +53,7 @@ describe('a flat file', () => {
   it('has the bytes of its golden file', () =>
     withDirectory(async (directory) => {
       await writeFile(join(directory, 'CURRENT'), 'MANIFEST-000001\n');
-      const files = golden('flat-v1.hex', new Map([['flat', await write(directory, small)]]));
+      const files = golden('flat-v2.hex', new Map([['flat', await write(directory, small)]]));
       expect(await readAs(directory, must(files.get('flat'), 'file'))).toEqual(small);
     }));
 
@@ -71,7 +71,7 @@ describe('a flat file', () => {
     withDirectory(async (directory) => {
       const content = new Map(['a', 'b'].map((key) => [key, Buffer.alloc(blockBytesMin, key)]));
       const bytes = await write(directory, content);
-      const size = blockHeadBytes + 7 + blockBytesMin;
+      const size = blockHeadBytes + 9 + blockBytesMin;
       const [head, one, two] = [bytes.subarray(0, -2 * size), bytes.subarray(-2 * size, -size), bytes.subarray(-size)];
       expect((await readAs(directory, Buffer.concat([head, one, two])))?.size).toBe(2);
       for (const blocks of [[two, one], [one], [two]]) {
@@ -88,7 +88,7 @@ describe('a flat file', () => {
   it('holds the largest record after an almost full block', () =>
     withDirectory(async (directory) => {
       const content = new Map([
-        ['a', Buffer.alloc(blockBytesMin - 8, 1)],
+        ['a', Buffer.alloc(blockBytesMin - 10, 1)],
         ['b'.repeat(stateKeyBytesMax), Buffer.alloc(stateValueBytesMax, 2)],
         ['c', Buffer.from('last')],
       ]);
@@ -97,8 +97,8 @@ describe('a flat file', () => {
     }));
 
   it('ends a block with the record that reaches its size', () => {
-    expect(new BlockPacker().add('a', Buffer.alloc(blockBytesMin - 8))).toBe(false);
-    expect(new BlockPacker().add('a', Buffer.alloc(blockBytesMin - 7))).toBe(true);
+    expect(new BlockPacker().add('a', Buffer.alloc(blockBytesMin - 10))).toBe(false);
+    expect(new BlockPacker().add('a', Buffer.alloc(blockBytesMin - 9))).toBe(true);
   });
 
   it('is removed if the time is up at any step', () =>

@@ -75,7 +75,7 @@ export function heldRange(prefix: string, content: Content): HeldRange {
   return {
     prefix,
     *pack(packer) {
-      for (const [key, value] of content) if (packer.addParts(Buffer.from(key), value, value.length)) yield;
+      for (const [key, value] of content) if (packer.add(key, value)) yield;
     },
   };
 }
