@@ -15,7 +15,7 @@ import type { ChangeCause, ChangeEvent, InstanceName, RemovalCause } from './typ
 import { metaOf } from './view-codec.ts';
 
 const historyFormat = 1;
-/** Who has made the change stands behind the name. */
+/** This format has the author of the change after the name. */
 const historyFormatOfCause = 2;
 /** The place in a list is the number on disk: append only. */
 const kinds = ['put', 'delete'] as const;

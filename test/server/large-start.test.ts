@@ -6,11 +6,12 @@ import { Level } from 'level';
 import { afterEach, expect, it } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { SystemClock } from '../../src/base/system-clock.ts';
+import { loadRegistry } from '../../src/replica/recovery.ts';
+import { RegistryState } from '../../src/state-machine/registry-state.ts';
 import { flatName } from '../../src/storage/flat-file.ts';
 import { LevelStateStore } from '../../src/storage/level-state-store.ts';
 import { fillLarge } from '../kit/processes/large-state.ts';
 import { planMembers, ProcessCluster, waitFor } from '../kit/processes/process-cluster.ts';
-import { flatContent, heldRange } from '../storage/state-fixtures.ts';
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
@@ -45,9 +46,9 @@ async function stop(id: string): Promise<string> {
 /** Leaves what a member leaves whose LevelDB lost a record while it ran: a valid flat file that still has it. */
 async function loseRecord(path: string): Promise<void> {
   const store = await LevelStateStore.open(path, new SystemClock());
-  const records = [...(await flatContent(must(store.flat, 'flat file')))].filter(([key]) => key[0] === 'c');
+  const state = await loadRegistry(store, () => new RegistryState());
   await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.mark);
-  await store.closeWithFlat([heldRange('c/', new Map(records))], () => false);
+  await store.closeWithFlat(state.heldRanges(), () => false);
 }
 
 function logOf(id: string): string {
