@@ -6,6 +6,7 @@ import { isInstanceIdAt, standsAt } from './loaded-names.ts';
 import { LoadedView } from './loaded-view.ts';
 import { RunReader } from './record-run.ts';
 import type { ServiceArena } from './service-arena.ts';
+import { keyLengthBytes } from './state-hash.ts';
 import type { InstanceName } from './types.ts';
 
 /**
@@ -39,24 +40,33 @@ export class BulkLoader {
     this.#group = 'history';
   }
 
-  /** Loads a packed record if it continues the group. False: it has loaded nothing, and the group is over. */
-  continues(bytes: Buffer, keyAt: number, valueAt: number, end: number): boolean {
+  /**
+   * Loads a packed record if it continues the group, and returns it from the length of its key on. Undefined: it has
+   * loaded nothing, and the group is over.
+   */
+  continued(block: Buffer, blockKeyAt: number, blockValueAt: number, blockEnd: number): Uint8Array | undefined {
     const group = this.#group;
+    if (group === undefined) return undefined;
+    // Once for each record: the getter is a call into V8.
+    const { buffer } = block;
+    const offset = block.byteOffset + blockKeyAt - keyLengthBytes;
+    const valueAt = keyLengthBytes + blockValueAt - blockKeyAt;
+    const end = keyLengthBytes + blockEnd - blockKeyAt;
+    const bytes = new Uint8Array(buffer, offset, end);
     if (group === 'history') {
-      const place = historyPlaceAt(bytes, keyAt, valueAt);
-      const record = new Uint8Array(bytes.buffer, bytes.byteOffset + valueAt, end - valueAt);
-      if (place !== undefined) this.history(place.revision, place.index, record);
-      else this.#group = undefined;
-    } else if (group !== undefined) {
-      this.#prefix ??= Buffer.from(instanceKey(group.namespace, group.service, ''), 'latin1');
-      const idAt = keyAt + this.#prefix.length;
-      if (isInstanceIdAt(bytes, idAt, valueAt) && standsAt(this.#prefix, bytes, keyAt)) {
-        this.#checkView(bytes, valueAt, end);
-        group.appendJoined(bytes, idAt, valueAt, end);
-        this.#enter(group, group.count - 1);
-      } else this.#group = undefined;
+      const place = historyPlaceAt(bytes, keyLengthBytes, valueAt);
+      if (place === undefined) return (this.#group = undefined);
+      this.history(place.revision, place.index, new Uint8Array(buffer, offset + valueAt, end - valueAt));
+      return bytes;
     }
-    return this.#group !== undefined;
+    this.#prefix ??= new Uint8Array(Buffer.from(instanceKey(group.namespace, group.service, ''), 'latin1'));
+    const idAt = keyLengthBytes + this.#prefix.length;
+    const isOfGroup = isInstanceIdAt(bytes, idAt, valueAt) && standsAt(this.#prefix, bytes, keyLengthBytes);
+    if (!isOfGroup) return (this.#group = undefined);
+    this.#checkView(bytes, valueAt, end);
+    group.appendJoined(new Uint8Array(buffer, offset + idAt, end - idAt), valueAt - idAt);
+    this.#enter(group, group.count - 1);
+    return bytes;
   }
 
   /** Loads a run of the flat file. Returns the bytes that a store has of it. */

@@ -168,7 +168,8 @@ export function historyPlaceAt(
   const indexAt = start + 3 + numberDigits;
   if (bytes[start] !== historyLetter || bytes[start + 1] !== slash || bytes[indexAt - 1] !== slash) return undefined;
   if (end !== indexAt + indexDigits) return undefined;
-  let [revision, index] = [0, 0];
+  let revision = 0;
+  let index = 0;
   for (let at = start + 2; at < indexAt - 1; at += 1) revision = revision * 16 + digitOf(bytes[at] as number);
   for (let at = indexAt; at < end; at += 1) index = index * 16 + digitOf(bytes[at] as number);
   return Number.isSafeInteger(revision) && index >= 0 ? { revision, index } : undefined;

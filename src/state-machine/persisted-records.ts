@@ -35,13 +35,7 @@ export class PersistedRecords {
     this.#add(key, value);
   }
 
-  /** The same for a key that stands directly between its length and its value. */
-  loadedPacked(bytes: Uint8Array, keyAt: number, end: number): void {
-    this.hash.addPacked(bytes, keyAt, end);
-    this.#bytes += end - keyAt;
-  }
-
-  /** A loaded record whose hash is known already, by the bytes of its key and value. */
+  /** A loaded record that is in the hash already, by the bytes of its key and value. */
   counted(bytes: number): void {
     this.#bytes += bytes;
   }

@@ -170,10 +170,13 @@ export class RegistryState implements Registry {
     if (keyAt === valueAt) {
       assert(this.#phase === 'loading' && this.#knownHash !== undefined, 'a run outside a load with a known hash');
       this.#records.counted(this.#bulk.run(bytes.subarray(valueAt, end)));
-    } else if (this.#phase !== 'loading' || !this.#bulk.continues(bytes, keyAt, valueAt, end)) {
-      this.addLoaded(bytes.toString('latin1', keyAt, valueAt), bytes.subarray(valueAt, end));
-    } else if (this.#knownHash === undefined) this.#records.loadedPacked(bytes, keyAt, end);
-    else this.#records.counted(end - keyAt);
+      return;
+    }
+    const record = this.#phase === 'loading' ? this.#bulk.continued(bytes, keyAt, valueAt, end) : undefined;
+    if (record === undefined)
+      return this.addLoaded(bytes.toString('latin1', keyAt, valueAt), bytes.subarray(valueAt, end));
+    if (this.#knownHash === undefined) this.#records.hash.addPacked(record);
+    this.#records.counted(end - keyAt);
   }
 
   finishLoad(): { readonly stateHash: string } {

@@ -141,9 +141,9 @@ export class ServiceArena {
   }
 
   /** The same for an id that stands directly before its view. */
-  appendJoined(bytes: Uint8Array, idAt: number, viewAt: number, end: number): void {
-    head[0] = viewAt - idAt - 1;
-    this.#append(heads[0] as Uint8Array, new Uint8Array(bytes.buffer, bytes.byteOffset + idAt, end - idAt));
+  appendJoined(joined: Uint8Array, idBytes: number): void {
+    head[0] = idBytes - 1;
+    this.#append(heads[0] as Uint8Array, joined);
   }
 
   /** The same for a run. */

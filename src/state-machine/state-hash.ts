@@ -1,6 +1,6 @@
 import { sha256Head, sha256HeadOf, sha256HeadWords } from '../base/sha256.ts';
 
-const keyLengthBytes = 4;
+export const keyLengthBytes = 4;
 const copiedBytesMax = 32 * 1024;
 
 /**
@@ -21,9 +21,8 @@ export class StateHash {
   }
 
   /** The same for a key that stands directly between its length and its value. */
-  addPacked(bytes: Uint8Array, keyAt: number, end: number): void {
-    const start = keyAt - keyLengthBytes;
-    sha256Head(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), this.#summand);
+  addPacked(record: Uint8Array): void {
+    sha256Head(record, this.#summand);
     addTo(this.#sum, this.#summand);
   }
 

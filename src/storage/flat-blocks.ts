@@ -27,6 +27,9 @@ export const blockBytesMax: number = blockBytesMin + recordHeadBytes + stateKeyB
 /** Packs records into blocks. */
 export class BlockPacker implements RecordPacker {
   #bytes = Buffer.allocUnsafeSlow(blockBytesMin * 2);
+  /** Of `#bytes`, whose getter `buffer` is a call into V8 each time. */
+  #memory = this.#bytes.buffer;
+  #view = new DataView(this.#memory);
   #end = blockHeadBytes;
   #checksum = 0;
 
@@ -54,7 +57,7 @@ export class BlockPacker implements RecordPacker {
     // The key and the head then overwrite the envelope. To cut it off first would cost an object.
     this.#bytes.set(sealed, keyAt + key.length - envelopeHeadBytes);
     this.#writeKey(keyAt, key);
-    const joined = new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + keyAt, this.#end - keyAt);
+    const joined = new Uint8Array(this.#memory, keyAt, this.#end - keyAt);
     if (!isSealOf(sealed, joined)) throw new Error(mismatch);
     return this.#end - blockHeadBytes >= blockBytesMin;
   }
@@ -79,15 +82,22 @@ export class BlockPacker implements RecordPacker {
   #reserve(keyBytes: number, valueBytes: number): number {
     const keyAt = this.#end + recordHeadBytes;
     this.#end = keyAt + keyBytes + valueBytes;
-    if (this.#end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], this.#end);
+    if (this.#end > this.#bytes.length) {
+      const grown = Buffer.allocUnsafeSlow(this.#end);
+      grown.set(this.#bytes);
+      this.#bytes = grown;
+      this.#memory = grown.buffer;
+      this.#view = new DataView(this.#memory);
+    }
     return keyAt;
   }
 
   /** Writes the head and the key of the last record. */
   #writeKey(keyAt: number, key: string): void {
-    this.#bytes.writeUInt32LE(this.#end - keyAt - key.length, keyAt - recordHeadBytes);
-    this.#bytes.writeUInt32BE(key.length, keyAt - 4);
-    this.#bytes.write(key, keyAt, 'latin1');
+    const bytes = this.#bytes;
+    this.#view.setUint32(keyAt - recordHeadBytes, this.#end - keyAt - key.length, true);
+    this.#view.setUint32(keyAt - 4, key.length);
+    for (let at = 0; at < key.length; at += 1) bytes[keyAt + at] = key.charCodeAt(at);
   }
 }
 
