@@ -39,8 +39,8 @@ export async function leaveFlat(
   if (state.position.index !== index || state.stateHash() !== stateHash) return;
   try {
     const { freeBytes, limitBytes } = await space.read();
-    // The file must not make the disk nearly full. Its records take at most a quarter more than in the state.
-    if (freeBytes >= (state.storedBytes + limitBytes) * 1.25) await store.closeWithFlat(state.heldRanges(), isLate);
+    // The file must not make the disk nearly full. A small record, such as a lease, grows by about a third there.
+    if (freeBytes >= (state.storedBytes + limitBytes) * 1.5) await store.closeWithFlat(state.heldRanges(), isLate);
   } catch {
     // The caller closes the store, and hears of a failure to do so.
   }

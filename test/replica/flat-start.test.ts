@@ -13,7 +13,7 @@ import { withDirectory } from '../storage/state-fixtures.ts';
 const clock = new SystemClock();
 const never = (): boolean => false;
 const limitBytes = 4_096;
-const freeBytesMin = (flatBytesMin + limitBytes) * 1.25;
+const freeBytesMin = (flatBytesMin + limitBytes) * 1.5;
 
 /** Has leases, sessions, requests, several blocks, and services whose keys sort otherwise than their names. */
 function filled(): Driver {
