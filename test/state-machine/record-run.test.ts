@@ -60,6 +60,21 @@ describe('a run', () => {
 });
 
 describe('a state from runs', () => {
+  it('holds, replaces and forgets records that are larger than any chunk', () => {
+    const driver = new Driver({ historyRevisionsMax: 4 });
+    const registerAll = (): void => {
+      for (const [id, bytes] of [1, 1, 300_000, 1, 300_000].entries()) {
+        driver.apply(register(nameOf(`${id}`), { spec: Buffer.alloc(bytes, id) }));
+      }
+    };
+    registerAll();
+    const state = reloadFlat(driver.state, driver.flush(), driver.bounds);
+    expect(state.counts().instances).toBe(5);
+    registerAll();
+    for (const entry of driver.entries.slice(5)) state.apply(entry);
+    expect(state.stateHash()).toBe(driver.state.stateHash());
+  });
+
   it.each([0, 1, 2, 512, 513, 2_100])(
     'with %i instances in a service is the former one, and goes on alike',
     (count) => {
