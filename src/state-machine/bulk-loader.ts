@@ -41,7 +41,7 @@ export class BulkLoader {
   }
 
   /**
-   * Loads a packed record if it continues the group, and returns it from the length of its key on. Undefined: it has
+   * Loads a packed record if it continues the group, and returns the bytes that the hash covers. Undefined: it has
    * loaded nothing, and the group is over.
    */
   continued(block: Buffer, blockKeyAt: number, blockValueAt: number, blockEnd: number): Uint8Array | undefined {
@@ -69,7 +69,7 @@ export class BulkLoader {
     return bytes;
   }
 
-  /** Loads a run of the flat file. Returns the bytes that a store has of it. */
+  /** Loads a run of the flat file. Returns the stored size of its records. */
   run(bytes: Buffer): number {
     const { counters, history } = this.#parts;
     const group = must(this.#group, 'record before a run');

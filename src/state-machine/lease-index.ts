@@ -37,7 +37,7 @@ export class LeaseIndex {
   find(leaseId: number): number | undefined {
     const block = this.#blocks[this.#blockOf(leaseId)];
     if (block === undefined) return undefined;
-    // Right unless a lease before it in the block has ended.
+    // Ids are consecutive until a lease ends, so this often saves the search.
     const guess = (leaseId - (block.ids[0] as number)) & (blockItemsMax - 1);
     const at = guess < block.count && block.ids[guess] === leaseId ? guess : firstAbove(block, leaseId - 1);
     return at < block.count && block.ids[at] === leaseId ? block.slots[at] : undefined;

@@ -5,8 +5,8 @@
  *   run   = entry...
  *   entry = number(4) length(4) bytes          little endian, as in a chunk of slot-arena.ts
  *
- * An instance has its place in its service as number, and the bytes of service-arena.ts. A change has the number of its
- * service (`ServiceNumbers`) and the bytes of its stored value.
+ * For an instance, the number is its position in the service, and the bytes are its record in service-arena.ts.
+ * For a change, the number identifies its service (`ServiceNumbers`), and the bytes are its stored value.
  */
 import { assert } from '../base/assert.ts';
 import type { RecordPacker } from './interfaces.ts';

@@ -69,7 +69,7 @@ export class BlockPacker implements RecordPacker {
     return records;
   }
 
-  /** The same with both, for a file. */
+  /** As `takeRecords`, but with the head that a file needs. */
   take(): Buffer {
     const block = this.#bytes.subarray(0, this.#end);
     this.#checksum = crc32(this.takeRecords(), this.#checksum);
