@@ -62,6 +62,8 @@ export const featureLevels = {
   'no-port': 8,
   /** There are policies and other clusters, instances have the mark of a route, and watchers say if they obey it. */
   policies: 8,
+  /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
+  'atomic-consul-writes': 9,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;
@@ -73,7 +75,7 @@ export const tablesLevel = 5;
 export const firstLevel = 1;
 
 /** Of this build. */
-export const supportedLevels: LevelRange = { min: firstLevel, max: 8 };
+export const supportedLevels: LevelRange = { min: firstLevel, max: 9 };
 
 /** The one gate through which everything goes that an older build could not read. @param level Of the cluster. */
 export function levelAllows(level: number, feature: Feature): boolean {
