@@ -1,31 +1,12 @@
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { setExtraAuthoritiesAside } from './test/kit/project/downloads.ts';
 import { effort } from './test/kit/project/effort.ts';
 
 setExtraAuthoritiesAside();
 
-/** Tests that start members or commands as processes. */
-const processes = [
-  'test/{server,cli,fuzz,remote}/**/*.test.ts',
-  'test/client/session-cluster.test.ts',
-  'test/docs/*pages.test.ts',
-  // It changes the state of its process.
-  'test/tracing/client-spans.test.ts',
-  'test/testkit/programs.test.ts',
-];
-/** What takes ten seconds or more, while a quicker test covers the usual case: CI runs it. */
-const slow = [
-  'test/server/{bad-input,flipped-bits,peer-names,recover,rejoin,rolling-upgrade,rotation,tls}.test.ts',
-  'test/client/session-cluster.test.ts',
-  'test/cli/rolling-restart.test.ts',
-  'test/docs/{release,spring}-pages.test.ts',
-  'test/gateway/{foreign,http}-clients.test.ts',
-  'test/sync/real-servers.test.ts',
-  'test/transport/tls.test.ts',
-];
-/** Tests of the test kit, of scripts and of the examples. */
-const kit = ['test/kit/**/*.test.ts'];
-const tools = ['test/{scripts,examples,ui}/**/*.test.ts', ...slow];
+function folder(name: string, options: TestProjectInlineConfiguration['test']): TestProjectInlineConfiguration {
+  return { extends: true, test: { name, include: [`test/${name}/**/*.test.ts`], ...options } };
+}
 
 export default defineConfig({
   test: {
@@ -44,30 +25,11 @@ export default defineConfig({
     passWithNoTests: false,
     restoreMocks: true,
     projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          exclude: [...processes, ...kit, ...tools],
-          // Loading the same modules for each file takes longer than most tests.
-          isolate: false,
-        },
-      },
-      { extends: true, test: { name: 'kit', include: kit, isolate: false } },
-      {
-        extends: true,
-        test: {
-          name: 'processes',
-          include: processes,
-          exclude: slow,
-          globalSetup: ['test/kit/processes/shared-cluster.ts'],
-        },
-      },
-      {
-        extends: true,
-        test: { name: 'tools', include: tools, globalSetup: ['test/kit/processes/build.ts'] },
-      },
+      // Not isolated: loading the same modules for each file takes longer than most tests.
+      folder('unit', { isolate: false }),
+      folder('integration', { isolate: false }),
+      folder('e2e', { globalSetup: ['test/kit/processes/shared-cluster.ts'] }),
+      folder('release', { globalSetup: ['test/kit/processes/build.ts'] }),
     ],
   },
 });

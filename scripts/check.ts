@@ -19,7 +19,7 @@ function changedPaths(): string[] {
 }
 
 /** Reads the whole repository, so that any change can touch it. */
-const tidy = 'test/tidy.test.ts';
+const tidy = 'test/unit/tidy/tidy.test.ts';
 /** Nearly all tests reach some files, and would take minutes. */
 const testsMax = 60;
 const touched = values.all ? [] : changedTests(readSources(), new Set(changedPaths()));

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { corpus } from '../test/fuzz/corpus.ts';
+import { corpus } from '../test/e2e/fuzz/corpus.ts';
 import { planMembers, ProcessCluster, waitFor } from '../test/kit/processes/process-cluster.ts';
 import { onInterruption } from './command-line.ts';
 import { seedMax } from './fuzz/draw.ts';

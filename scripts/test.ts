@@ -1,4 +1,4 @@
-// `npm test`: everything that must hold in a clone. Arguments go to the tests: `npm test -- test/raft`.
+// `npm test`: everything that must hold in a clone. Arguments go to the tests: `npm test -- test/unit/raft`.
 import { effort } from '../test/kit/project/effort.ts';
 import { generatedStages, runGroups, sourceStages, type Stage, testStage } from './stages.ts';
 

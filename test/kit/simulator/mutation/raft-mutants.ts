@@ -57,11 +57,11 @@ export async function withMutation<T>(copy: RepositoryCopy, mutation: Mutation, 
 }
 
 // The random schedules are slow and kill what the others leave, so they come last and alone.
-const slowTest = 'test/raft/schedule.property.test.ts';
+const slowTest = 'test/unit/raft/schedule.property.test.ts';
 
 /** Runs the unit tests of src/raft in a copy, the quick ones first, and stops at the first that fails. */
 export async function raftTests(copy: RepositoryCopy, limitMs: number): Promise<TestResult> {
-  const quick = await vitest(copy, ['test/raft', '--exclude', slowTest], limitMs);
+  const quick = await vitest(copy, ['test/unit/raft', '--exclude', slowTest], limitMs);
   if (quick.verdict !== 'survived') return quick;
   const slow = await vitest(copy, [slowTest], limitMs);
   return { ...slow, seconds: quick.seconds + slow.seconds };

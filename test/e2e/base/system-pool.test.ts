@@ -1,0 +1,49 @@
+import { spawnSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+
+const pool = import.meta.resolve('../../../src/base/system-pool.ts');
+
+/** Runs in a process where others take the place of the operations that wake the pool: five are answered, then none. */
+function wakesOf(work: string): { readonly answered: number; readonly silent: number } {
+  const program = `
+    import fs from 'node:fs';
+    import { syncBuiltinESMExports } from 'node:module';
+    let answered = 0;
+    let silent = 0;
+    fs.fstat = (fd, done) => {
+      if (answered < 5) setImmediate(done, answered++);
+      else silent++;
+    };
+    syncBuiltinESMExports();
+    const { awaitPool, keepPoolAwake, letPoolRest } = await import(${JSON.stringify(pool)});
+    const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+    // A busy machine delays these pauses as much as the pool's timers. One long pause would end too soon.
+    const tenths = async (count) => {
+      for (let passed = 0; passed < count; passed++) await pause(100);
+    };
+    ${work}
+    process.stdout.write(JSON.stringify({ answered, silent }));`;
+  const ended = spawnSync(
+    process.execPath,
+    ['--import', import.meta.resolve('tsx'), '--input-type=module', '--eval', program],
+    { encoding: 'utf8' },
+  );
+  // That the program ends at all shows that the timer does not hold it.
+  return JSON.parse(ended.stdout) as { answered: number; silent: number };
+}
+
+it('hands the pool something all the time, and nothing more while four of it are not answered', () => {
+  expect(wakesOf('keepPoolAwake(); await tenths(12);')).toEqual({ answered: 5, silent: 4 });
+});
+
+it('does so at rest as long as somebody waits for the pool', () => {
+  expect(wakesOf('letPoolRest(); await awaitPool(tenths(12));')).toEqual({ answered: 5, silent: 4 });
+});
+
+it('lets a pool rest for which nobody waits', () => {
+  const work = `const paused = pause(900);
+    letPoolRest();
+    await Promise.allSettled([awaitPool(pause(1)), awaitPool(Promise.reject(new Error('full')))]);
+    await paused;`;
+  expect(wakesOf(work)).toEqual({ answered: 0, silent: 0 });
+});

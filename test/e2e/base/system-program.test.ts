@@ -1,0 +1,67 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { cacheFileOf, hasCache, programFrame } from '../../../src/base/system-program.ts';
+import { root } from '../../kit/project/project.ts';
+
+const loader = join(root, 'dist/base/system-program.cjs');
+
+let folder: string;
+let program: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'rollcall-program-'));
+  program = join(folder, 'program.cjs');
+});
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+function writeProgram(code: string): void {
+  writeFileSync(program, `${programFrame.begin}${code}${programFrame.end}`);
+}
+
+/** In a process of its own, as the launcher does; `then` may use `running`. */
+function run(then = '', flags: readonly string[] = []): string {
+  const code = `
+    const running = require(${JSON.stringify(loader)}).runProgram(${JSON.stringify(program)});
+    ${then}`;
+  const { stdout, stderr } = spawnSync(process.execPath, [...flags, '--eval', code], { encoding: 'utf8' });
+  return `${stdout}${stderr}`;
+}
+
+const keep = "process.on('exit', () => require('node:fs').writeFileSync(`${file}.cache`, running.cache()));";
+const record = (): string => run(`const file = ${JSON.stringify(program)}; ${keep}`);
+
+describe('runProgram', () => {
+  it('runs what the cache was made for, and never the code of another source', () => {
+    writeProgram("const say = () => process.stdout.write('one'); say();");
+    expect([record(), hasCache(program), run()]).toEqual(['one', true, 'one']);
+    // V8 itself would take the code of a source that is as long.
+    writeProgram("const say = () => process.stdout.write('two'); say();");
+    expect([hasCache(program), run()]).toEqual([false, 'two']);
+  });
+
+  it('runs without a cache that is damaged, or made with other flags of V8', () => {
+    writeProgram("process.stdout.write('one');");
+    record();
+    expect(run('', ['--stack-size=900', '--no-opt'])).toBe('one');
+    const cache = readFileSync(cacheFileOf(program));
+    cache.writeUInt8(cache.readUInt8(cache.length - 9) ^ 1, cache.length - 9);
+    writeFileSync(cacheFileOf(program), cache);
+    expect([hasCache(program), run()]).toEqual([false, 'one']);
+    writeFileSync(cacheFileOf(program), '');
+    expect([hasCache(program), run()]).toEqual([false, 'one']);
+  });
+
+  it('gives a program what a CommonJS module has, and its place in a stack', () => {
+    writeFileSync(join(folder, 'beside.mjs'), 'export const name = "beside";');
+    writeProgram(
+      `const { basename } = require('node:path');
+      const { name } = require('./beside.mjs');
+      process.stdout.write([name, basename(__filename), new Error('here').stack.split('\\n')[1]].join(' '));`,
+    );
+    const expected = new RegExp(`^beside program\\.cjs +at ${program}:3:`);
+    expect(record()).toMatch(expected);
+    expect(run()).toMatch(expected);
+  });
+});

@@ -1,0 +1,173 @@
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { launcher } from '../../kit/processes/process-cluster.ts';
+import { root } from '../../kit/project/project.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+const single = readFileSync(join(root, 'cluster-configs/single.yaml'), 'utf8');
+const instance = 'service: db\nid: a\nendpoints: [sql=postgres://10.0.0.9:5432]\n';
+
+afterAll(() => scratch.remove());
+
+function fileOf(name: string, text: string | Buffer): string {
+  const file = scratch.file(name);
+  writeFileSync(file, text);
+  return file;
+}
+
+async function checked(...files: readonly string[]) {
+  const { exitCode, stdout } = await cli('check', ...files, '--output', 'json');
+  return { exitCode, ...jsonDocuments['rollcall.check.v1'].parse(JSON.parse(stdout)) };
+}
+
+describe('rollcall check', () => {
+  it('finds files of both kinds well, and says what they are', async () => {
+    const files = [fileOf('member.yaml', single), fileOf('db.yaml', instance)];
+    const { exitCode, stdout } = await cli('check', ...files);
+    expect([exitCode, stdout.split('\n')]).toEqual([
+      exitCodes.ok,
+      [
+        expect.stringMatching(/member\.yaml: well: configuration of member single, data in \/.*\.rollcall\/single$/),
+        `${files[1]}: well: 1 instance for \`rollcall apply\``,
+        '',
+      ],
+    ]);
+  });
+
+  it('reads the certificates of a member', async () => {
+    const folder = scratch.file('tls');
+    await cli('init', '--members', 'a=127.0.0.1,b=127.0.0.1:7410,c=127.0.0.1:7420', '--directory', folder);
+    const file = join(folder, 'a/member.yaml');
+    expect(await checked(file)).toMatchObject({ exitCode: exitCodes.ok, files: [{ problems: [], warnings: [] }] });
+    copyFileSync(join(folder, 'b/member.crt'), join(folder, 'a/member.crt'));
+    const message = expect.stringMatching(/a\/member\.crt: is that of member b; this member needs/);
+    expect(await checked(file)).toMatchObject({ exitCode: exitCodes.usage, files: [{ problems: [{ message }] }] });
+  });
+
+  it('names every mistake of each file with line and field, and ends with 2', async () => {
+    const member = fileOf('wrong.yaml', single.replace('memberId: single', 'memberId: 7').replace('raft:', 'rafd:'));
+    const db = fileOf('wrong-db.yaml', `${instance}weight: heavy\nzones: a\n`);
+    const { exitCode, ok, files } = await checked(member, db, scratch.file('none.yaml'));
+    expect([exitCode, ok]).toEqual([exitCodes.usage, false]);
+    expect(files.map(({ kind, problems }) => [kind, ...problems.map(({ field }) => field)])).toEqual([
+      ['member', 'memberId', 'rafd'],
+      ['instances', 'weight', 'zones'],
+      [null, null],
+    ]);
+    expect(files[1]?.problems[0]).toEqual({
+      line: 4,
+      field: 'weight',
+      message: 'write a whole number, 0 to 1000000',
+    });
+    expect(files[2]?.problems[0]?.message).toBe('does not exist; name a file that can be read');
+  });
+
+  it('knows what only members refuse', async () => {
+    const long = fileOf(
+      'long.yaml',
+      `instances:\n- ${instance.replaceAll('\n', '\n  ')}tags: [a, ${'t'.repeat(129)}]\n`,
+    );
+    const { files } = await checked(long);
+    expect(files[0]?.problems).toEqual([
+      { line: 5, field: 'instances[0].tags[1]', message: 'has 129 bytes, at most 128 are allowed' },
+    ]);
+  });
+
+  it('names warnings, which are no mistakes', async () => {
+    const two = single.replace(/^( {2}- id: single\n(?: {4}.*\n)+)/m, (first) => {
+      return first + first.replace('single', 'other').replace('7401', '7411').replace('7400', '7410');
+    });
+    const { exitCode, files } = await checked(fileOf('two.yaml', two));
+    expect([exitCode, files[0]?.warnings]).toMatchObject([exitCodes.ok, [{ field: 'initialMembers' }]]);
+  });
+
+  it('warns of an audit log that cannot be written, and creates none', async () => {
+    const withAudit = (name: string) => single.replace('  file: ""', `  file: ${name}`);
+    const { exitCode, files } = await checked(
+      fileOf('audited.yaml', withAudit('audit.jsonl')),
+      fileOf('unaudited.yaml', withAudit('absent/audit.jsonl')),
+    );
+    const message = expect.stringMatching(/^the audit log cannot be written: ENOENT/);
+    expect([exitCode, ...files.map(({ warnings }) => warnings)]).toMatchObject([exitCodes.ok, [], [{ message }]]);
+    expect(existsSync(scratch.file('audit.jsonl'))).toBe(false);
+  });
+
+  it('warns of a directory for backups that cannot be made', async () => {
+    const withBackups = (name: string) => single.replace('  directory: ""', `  directory: ${name}`);
+    const { exitCode, files } = await checked(
+      fileOf('made.yaml', withBackups('absent/backups')),
+      fileOf('unmade.yaml', withBackups('made.yaml/backups')),
+    );
+    const warning = {
+      field: 'backup.directory',
+      message: expect.stringMatching(/^backups cannot be written: ENOTDIR/),
+    };
+    expect([exitCode, ...files.map(({ warnings }) => warnings)]).toMatchObject([exitCodes.ok, [], [warning]]);
+  });
+
+  it('reads standard input, and refuses what is for neither', async () => {
+    expect(await cliWith(instance, 'check', '-')).toMatchObject({
+      exitCode: 0,
+      stdout: expect.stringMatching(/^-: well/),
+    });
+    const { exitCode, stdout } = await cliWith('services: {}\n', 'check', '-');
+    expect([exitCode, stdout]).toEqual([exitCodes.usage, expect.stringMatching(/^-: is for neither/)]);
+  });
+
+  it('works as a program', () => {
+    const { status, stdout } = spawnSync(
+      process.execPath,
+      [launcher, 'check', 'cluster-configs/three-members/a.yaml'],
+      {
+        cwd: root,
+        encoding: 'utf8',
+      },
+    );
+    expect([status, stdout]).toEqual([0, expect.stringContaining('well: configuration of member a')]);
+  });
+});
+
+describe('--dry-run', () => {
+  it('refuses what a member would refuse, by the line of the field', async () => {
+    const file = fileOf('any.yaml', instance.replace('10.0.0.9', '224.0.0.1'));
+    const applied = await cli('apply', '--dry-run', '-f', file);
+    expect([applied.exitCode, applied.stdout]).toEqual([exitCodes.usage, '']);
+    expect(applied.stderr).toContain('any.yaml:3: endpoints[0].address: is "224.0.0.1", which nobody can connect to');
+    const args = ['--id', 'a', '--endpoint', 'main=http://224.0.0.1:80', '--persistent', '--dry-run'];
+    const registered = await cli('register', 'web', ...args);
+    expect([registered.exitCode, registered.stdout]).toEqual([exitCodes.usage, '']);
+    expect(registered.stderr).toContain('error: instance.endpoints[0].address: is "224.0.0.1", which nobody can');
+  });
+});
+
+describe('text that is not in UTF-8', () => {
+  it('is refused in a file, with the line', async () => {
+    const file = fileOf('latin1.yaml', Buffer.from(`${instance}metadata: { o: José }\n`, 'latin1'));
+    const { exitCode, stderr } = await cli('apply', '--dry-run', '-f', file);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('latin1.yaml:4: is not in UTF-8')]);
+  });
+
+  it.skipIf(process.platform !== 'linux')('is refused in an argument, and U+FFFD itself is not', () => {
+    const register = (tag: string) =>
+      spawnSync(
+        'sh',
+        ['-c', `exec "$0" "$1" register s --id a --endpoint m=p://h:1 --persistent --dry-run --tag ${tag}`].concat([
+          process.execPath,
+          launcher,
+        ]),
+        { encoding: 'utf8' },
+      );
+    const refused = register(`"$(printf 'Jos\\351')"`);
+    expect([refused.status, refused.stderr]).toEqual([
+      2,
+      expect.stringContaining('the argument "Jos\ufffd" is not in UTF-8'),
+    ]);
+    expect(register('\ufffd').status).toBe(0);
+  });
+});

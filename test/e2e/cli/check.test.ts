@@ -1,0 +1,146 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { createServer as createTcpServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { afterEach, describe, expect, it } from 'vitest';
+import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
+import { HealthService } from '../../../src/grpc/health-service.ts';
+import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+
+const closing: (() => void)[] = [];
+
+afterEach(() => {
+  for (const close of closing.splice(0)) close();
+});
+
+async function http(answer: (path: string) => number | undefined): Promise<string> {
+  const server = createServer(({ url = '' }, response) => {
+    const code = answer(url);
+    if (code !== undefined) response.writeHead(code).end('well');
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  closing.push(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const check = (text: string, timeoutMs = 5_000): Promise<string | undefined> => runCheck(parseCheck(text), timeoutMs);
+
+describe('checks', () => {
+  it.each([
+    ['http://127.0.0.1:8080/healthz', { kind: 'http', url: 'http://127.0.0.1:8080/healthz' }],
+    ['tcp://db.local:5432', { kind: 'tcp', host: 'db.local', port: 5432 }],
+    ['tcp://[::1]:5432', { kind: 'tcp', host: '::1', port: 5432 }],
+    ['grpc://127.0.0.1:50051', { kind: 'grpc', host: '127.0.0.1', port: 50_051, service: '' }],
+    ['grpc://127.0.0.1:50051/shop.v1.Cart', { kind: 'grpc', host: '127.0.0.1', port: 50_051, service: 'shop.v1.Cart' }],
+  ])('reads %s', (text, expected) => {
+    expect(parseCheck(text)).toEqual(expected);
+  });
+
+  it.each([
+    '',
+    'x',
+    'http://',
+    'tcp://h',
+    'tcp://h:0',
+    'tcp://h:65536',
+    'tcp://h:1/x',
+    'grpc://h',
+    'udp://h:1',
+    'tcp://::1:1',
+  ])('refuses "%s"', (text) => {
+    expect(() => parseCheck(text)).toThrow(/is no check; write e.g. http:/);
+  });
+
+  it('takes 200 to 399 over HTTP for well', async () => {
+    const codes: Readonly<Record<string, number>> = {
+      '/a': 200,
+      '/b': 204,
+      '/c': 302,
+      '/d': 399,
+      '/e': 400,
+      '/f': 503,
+    };
+    const address = await http((path) => codes[path]);
+    const told = await Promise.all(Object.keys(codes).map((path) => check(`http://${address}${path}`)));
+    expect(told.slice(0, 4)).toEqual([undefined, undefined, undefined, undefined]);
+    expect(told.slice(4)).toEqual([`http://${address}/e answers 400`, `http://${address}/f answers 503`]);
+    expect(await check(`http://${address}/silent`, 50)).toBe(`http://${address}/silent does not answer within 50 ms`);
+    expect(await check(`http://${await deadAddress()}/`)).toMatch(/ECONNREFUSED/);
+  });
+
+  it('takes a connection over TCP for well', async () => {
+    const server = createTcpServer().listen(0, '127.0.0.1');
+    closing.push(() => server.close());
+    await new Promise((resolve) => server.once('listening', resolve));
+    const { port } = server.address() as AddressInfo;
+    expect(await check(`tcp://127.0.0.1:${port}`)).toBeUndefined();
+    expect(await check(`tcp://${await deadAddress()}`)).toMatch(/ECONNREFUSED/);
+  });
+
+  it('takes SERVING over gRPC for well', async () => {
+    const health = new HealthService(['shop.v1.Cart']);
+    const server = new Server();
+    server.addService(health.definition, health.implementation);
+    health.setServing(true);
+    closing.push(() => server.forceShutdown());
+    const port = await new Promise<number>((resolve, reject) =>
+      server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
+        error === null ? resolve(bound) : reject(error),
+      ),
+    );
+    expect(await check(`grpc://127.0.0.1:${port}`)).toBeUndefined();
+    expect(await check(`grpc://127.0.0.1:${port}/shop.v1.Cart`)).toBeUndefined();
+    expect(await check(`grpc://127.0.0.1:${port}/unknown`)).toMatch(/NOT_FOUND/);
+    health.setServing(false);
+    expect(await check(`grpc://127.0.0.1:${port}/shop.v1.Cart`)).toMatch(/reports that it is not serving$/);
+    expect(await check(`grpc://${await deadAddress()}`)).toMatch(/UNAVAILABLE/);
+  });
+});
+
+describe('a check by a script', () => {
+  const script = (text: string, timeoutMs = 30_000, signal?: AbortSignal): Promise<string | undefined> =>
+    runCheck({ kind: 'script', text, environment: { ...process.env, WORD: 'word' } }, timeoutMs, signal);
+
+  it('passes if it exits with 0, even if it leaves a process behind', async () => {
+    expect(await script('test "$WORD" = word')).toBeUndefined();
+    expect(await script('sleep 2 & exit 0')).toBeUndefined();
+  });
+
+  it('fails with its exit code and the first line that it says', async () => {
+    expect(await script('echo broken; echo more; exit 4')).toBe('echo broken; echo more; exit 4 ended with 4: broken');
+    expect(await script('sleep 2 & exit 1')).toBe('sleep 2 & exit 1 ended with 1');
+    expect(await script('kill -9 $$')).toBe('kill -9 $$ ended with SIGKILL');
+    const much = await script('head -c 100000 /dev/zero | tr "\\0" x; exit 1');
+    expect(much?.length).toBeLessThan(300);
+  });
+
+  it('is killed with all that it has started, at the end of its time and by the signal', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'rollcall-check-'));
+    const pid = join(folder, 'pid');
+    const text = `sleep 30 & echo $! > ${pid}; wait`;
+    // Nobody may have collected it yet.
+    const isGone = (): boolean =>
+      /^(?:Z.*)?$/.test(
+        spawnSync('ps', ['-o', 'stat=', '-p', readFileSync(pid, 'utf8').trim()])
+          .stdout.toString()
+          .trim(),
+      );
+    expect(await script(text, 1_000)).toBe(`${text} does not end within 1000 ms`);
+    await until(isGone, 'the process is gone');
+    const ending = new AbortController();
+    rmSync(pid);
+    const running = script(text, 30_000, ending.signal);
+    await until(() => existsSync(pid) && readFileSync(pid, 'utf8') !== '', 'it runs');
+    ending.abort();
+    expect(await running).toBe(`${text} was stopped`);
+    await until(isGone, 'the process is gone');
+    rmSync(folder, { recursive: true });
+  });
+});

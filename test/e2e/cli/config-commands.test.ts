@@ -1,0 +1,296 @@
+import { writeFileSync } from 'node:fs';
+import { PassThrough } from 'node:stream';
+import { afterAll, beforeAll, beforeEach, describe, expect, inject, it, vi } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { runCli } from '../../../src/cli/program.ts';
+import { until } from '../../kit/doubles/fake-member.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Captured, cli, cliWith, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+let namespaces = 0;
+
+const config = (...args: readonly string[]) => cli('config', ...args);
+const told = async (...args: readonly string[]) => {
+  const { exitCode, stderr, stdout } = await config(...args);
+  expect([args.join(' '), exitCode, stderr]).toEqual([args.join(' '), exitCodes.ok, stderr]);
+  return stdout;
+};
+
+beforeAll(() => {
+  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
+});
+
+beforeEach(() => {
+  vi.stubEnv('ROLLCALL_NAMESPACE', `config-cli-${++namespaces}`);
+});
+
+afterAll(() => {
+  vi.unstubAllEnvs();
+  scratch.remove();
+});
+
+/** What a terminal would get. */
+async function onTerminal(...args: readonly string[]): Promise<string> {
+  const stdout = Object.assign(new Captured(), { isTTY: true });
+  const stderr = new Captured();
+  await runCli(['config', ...args], testIo({ stdout, stderr }));
+  return stdout.text + stderr.text;
+}
+
+describe('rollcall config get', () => {
+  it('prints the bytes of the value and nothing else', async () => {
+    await config('set', 'web/timeout', '30s');
+    expect(await config('get', 'web/timeout')).toEqual({ exitCode: exitCodes.ok, stdout: '30s', stderr: '' });
+    const bytes = Buffer.from([0, 255, 10, 27, 200]);
+    writeFileSync(scratch.file('bytes'), bytes);
+    await told('set', 'web/bytes', '--file', scratch.file('bytes'));
+    const stdout = new PassThrough();
+    expect(await runCli(['config', 'get', 'web/bytes'], testIo({ stdout }))).toBe(exitCodes.ok);
+    expect(stdout.read()).toEqual(bytes);
+  });
+
+  it('shows a terminal no character that steers it, and no bytes', async () => {
+    await cliWith('a\tb\u001b[2J\nc\n', 'config', 'set', 'evil', '-');
+    expect(await onTerminal('get', 'evil')).toBe('a\tb\ufffd[2J\nc\n');
+    expect(await told('list')).toContain('a\ufffdb\ufffd[2J (and 1 more)');
+    writeFileSync(scratch.file('bytes'), Buffer.from([0, 1]));
+    await told('set', 'bytes', '--file', scratch.file('bytes'));
+    expect(await onTerminal('get', 'bytes')).toMatch(
+      /^error: the value of bytes is no text \(2 B\)\nnext: .+ > FILE\n$/,
+    );
+  });
+
+  it('ends with 3 if there is no such key', async () => {
+    const { exitCode, stdout } = await config('get', 'absent');
+    expect([exitCode, stdout]).toEqual([exitCodes.notFound, '']);
+  });
+});
+
+describe('a release', () => {
+  const shared = async (key: string): Promise<number> => {
+    const ids = Array.from({ length: 40 }, (_, i) => `web-${i}`);
+    const values = await Promise.all(ids.map((id) => told('get', key, '--instance', id)));
+    return values.filter((value) => value === '60s').length;
+  };
+
+  it('reaches more and more instances, and then all', async () => {
+    await told('set', 'web/timeout', '30s');
+    await told('release', 'web/timeout', '60s', '--share', '20%', '--reason', 'slow partner');
+    const few = await shared('web/timeout');
+    await told('release', 'web/timeout', '--share', '60');
+    const many = await shared('web/timeout');
+    expect([few > 0, few < many, many < 40]).toEqual([true, true, true]);
+    expect([await told('get', 'web/timeout'), await told('list')]).toEqual([
+      '30s',
+      expect.stringMatching(/web\/timeout\/\.next +60s {2}\(for 60 % of the instances\)/),
+    ]);
+    await told('promote', 'web/timeout');
+    expect(await told('history', 'web/timeout')).toContain('slow partner');
+    expect([await told('get', 'web/timeout'), await told('list', '--keys')]).toEqual(['60s', 'web/timeout\n']);
+    expect((await config('promote', 'web/timeout')).exitCode).toBe(exitCodes.notFound);
+  });
+
+  it('names the instances that get it, or the share that reaches the first one', async () => {
+    await told('set', 'shop/a', '1');
+    expect((await config('release', 'shop/a', '2', '--share', '80')).stderr).toContain(
+      'with a chance of 80 %\nto see which',
+    );
+    for (const id of ['store-1', 'store-2']) {
+      await cli('register', 'store', '--id', id, '--endpoint', 'main=http://127.0.0.1:1', '--ttl', '60s');
+    }
+    const release = async (share: string): Promise<string> =>
+      (await config('release', 'shop/a', '--service', 'store', '--share', share)).stderr;
+    expect(await release('80')).toContain(
+      'the new value of shop/a goes to no instance of store yet: --share 81 reaches the first one',
+    );
+    expect(await release('81')).toContain('shop/a goes to 1 of 2 instances of store: store-1\n');
+    await told('promote', 'shop/a');
+    expect(await told('history', 'shop/a')).toContain('released to 81 % before');
+  });
+
+  it('can be aborted, and a change of the key says that it goes on', async () => {
+    expect((await config('release', 'web/a', '--share', '5')).stderr).toContain('no release of web/a has begun');
+    await told('set', 'web/a', '1');
+    await told('set', 'web/a', '2');
+    await told('release', 'web/a', '3', '--share', '100');
+    expect((await config('set', 'web/a', '4')).stderr).toContain(
+      'a release gives 100 % of the instances another value',
+    );
+    const { exitCode, stderr } = await config('rollback', 'web/a');
+    expect([exitCode, stderr]).toEqual([exitCodes.conflict, expect.stringContaining('rollcall config abort web/a')]);
+    await told('abort', 'web/a');
+    expect(await told('get', 'web/a', '--instance', 'web-1')).toBe('4');
+    await told('rollback', 'web/a');
+    expect(await told('get', 'web/a')).toBe('2');
+    expect((await config('abort', 'web/a')).exitCode).toBe(exitCodes.notFound);
+  });
+
+  it('does not prevent the rollback of a deleted key, and the deletion says that it goes on', async () => {
+    await told('set', 'web/a', '1');
+    await told('release', 'web/a', '--share', '100', '--', '-2');
+    expect((await config('delete', 'web/a')).stderr).toContain('a release gives 100 % of the instances another value');
+    await told('rollback', 'web/a');
+    expect([await told('get', 'web/a'), await told('get', 'web/a', '--instance', 'web-1')]).toEqual(['1', '-2']);
+  });
+
+  it('shows each share in the history, and is no key with a release of its own', async () => {
+    await told('release', 'web/a', '1', '--share', '10');
+    await told('release', 'web/a', '--share', '50');
+    const history = await told('history', 'web/a/.next');
+    expect(history).toMatch(/1 {2}\(for 50 % of the instances\)[^]+1 {2}\(for 10 % of the instances\)/);
+    for (const command of [['release', '--share', '5'], ['promote'], ['abort']]) {
+      const { exitCode, stderr } = await config(...command, 'web/a/.next');
+      expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('name the key itself: web/a\n')]);
+    }
+  });
+
+  it('keeps a secret, and fits the schema of its key', async () => {
+    await told('set', 'web/.schema', '{"properties":{"retries":{"type":"integer"}}}');
+    const { stderr } = await config('release', 'web/retries', 'many', '--share', '5');
+    expect(stderr).toContain('web/retries: must be of type integer');
+    await told('set', 'web/password', 'hunter2', '--secret');
+    await told('release', 'web/password', 'hunter3', '--share', '5');
+    expect(await told('list')).not.toContain('hunter');
+    await told('promote', 'web/password');
+    expect([await told('list'), await told('get', 'web/password', '--reveal')]).toEqual([
+      expect.not.stringContaining('hunter'),
+      'hunter3',
+    ]);
+  });
+});
+
+describe('a secret', () => {
+  it('is shown only with --reveal, and stays secret when it changes', async () => {
+    await told('set', 'password', 'hunter2', '--secret');
+    await told('set', 'password', 'hunter3');
+    const watch = startCli('config', 'watch');
+    await until(() => watch.stdout().includes('password'), 'the first keys');
+    watch.interrupt();
+    await watch.exitCode;
+    const shown = [watch.stdout()];
+    for (const format of ['table', 'json']) {
+      for (const command of ['get', 'list', 'history', 'diff']) {
+        const key = command === 'list' ? [] : ['password'];
+        const { stderr, stdout } = await config(command, ...key, '--output', format);
+        shown.push(stdout, stderr);
+        const revealed = await told(command, ...key, '--output', format, '--reveal');
+        expect([command, revealed]).toEqual([command, expect.stringContaining('hunter3')]);
+      }
+    }
+    expect(shown.join('')).toContain('(secret)');
+    expect(shown.join('')).not.toContain('hunter');
+    expect((await config('get', 'password')).exitCode).toBe(exitCodes.usage);
+  });
+
+  it('becomes visible with --no-secret', async () => {
+    await told('set', 'a', '1', '--secret');
+    await told('set', 'a', '1', '--no-secret');
+    expect(await told('get', 'a')).toBe('1');
+  });
+});
+
+describe('rollcall config set', () => {
+  it('takes a value from standard input, or behind --, and says if echo has ended it', async () => {
+    const { stderr } = await cliWith('x\n', 'config', 'set', 'a', '-');
+    expect(stderr).toContain('the value ends with a line end');
+    expect(await told('get', 'a')).toBe('x\n');
+    await told('set', 'a', '--', '--verbose');
+    expect(await told('get', 'a')).toBe('--verbose');
+  });
+
+  it.each([
+    ['no value', ['a'], exitCodes.usage],
+    ['two values', ['a', '1', '--file', 'x'], exitCodes.usage],
+    ['a key that is taken', ['taken', '2', '--if-absent'], exitCodes.conflict],
+    ['another version', ['taken', '2', '--if-version', '7'], exitCodes.conflict],
+    ['a key with a space', ['a b', '1'], exitCodes.usage],
+    ['a value that is too long', ['a', '--file', 'long'], exitCodes.usage],
+  ])('refuses %s and writes nothing', async (_, args, exitCode) => {
+    writeFileSync(scratch.file('long'), Buffer.alloc(512 * 1024 + 1));
+    await told('set', 'taken', '1');
+    const refused = await config('set', ...args.map((arg) => (arg === 'long' ? scratch.file('long') : arg)));
+    expect([refused.exitCode, refused.stderr]).toEqual([exitCode, expect.stringMatching(/^error: .+\nnext: .+\n$/)]);
+    expect(await told('list', '--keys')).toBe('taken\n');
+    expect(await told('get', 'taken')).toBe('1');
+  });
+});
+
+describe('the versions of a key', () => {
+  it('are refused a rollback to one that does not exist, with the way to see them', async () => {
+    const unknown = await config('rollback', 'nix');
+    expect([unknown.exitCode, unknown.stderr]).toEqual([exitCodes.notFound, expect.stringContaining('no key nix in')]);
+    await told('set', 'web/a', '1');
+    expect((await config('rollback', 'web/a', '--to', '9')).stderr).toMatch(
+      /has no value of version 9; known are 1\nnext: see all versions: `rollcall config history web\/a`\n$/,
+    );
+  });
+
+  it('say who, when and why; differ by lines; and come back, also after a deletion', async () => {
+    await cliWith('a\nb\nc\n', 'config', 'set', 'conf', '-');
+    await cliWith('a\nB\nc\n', 'config', 'set', 'conf', '-', '--reason', 'louder');
+    expect(await told('history', 'conf')).toMatch(
+      /^VERSION +WHEN +WHO +VALUE +WHY\n2 +\d{4}-\S+ +anonymous +a \(and 2 more\) +louder\n1 .+ -\n$/,
+    );
+    expect(await told('diff', 'conf')).toBe(
+      '--- conf version 1\n+++ conf version 2\n@@ -1,3 +1,3 @@\n a\n-b\n+B\n c\n',
+    );
+    await told('rollback', 'conf');
+    expect(await told('get', 'conf')).toBe('a\nb\nc\n');
+    await told('delete', 'conf');
+    expect((await config('delete', 'conf')).exitCode).toBe(exitCodes.notFound);
+    await told('rollback', 'conf', '--to', '2');
+    expect(await told('get', 'conf')).toBe('a\nB\nc\n');
+    expect((await config('diff', 'conf', '--from', '99')).exitCode).toBe(exitCodes.notFound);
+  });
+});
+
+describe('rollcall config watch', () => {
+  it('prints the keys, and then each change with its kind', async () => {
+    await told('set', 'web/a', '1');
+    const watch = startCli('config', 'watch', 'web/');
+    await until(() => watch.stdout() !== '', 'the first keys');
+    await told('set', 'other', '1');
+    await told('set', 'web/a', '2');
+    await told('set', 'web/b', '3');
+    await told('delete', 'web/a');
+    await until(() => watch.stdout().includes('- web/a'), 'all changes');
+    watch.interrupt();
+    expect(await watch.exitCode).toBe(exitCodes.ok);
+    expect(watch.stdout().replace(/, revision \d+/g, '')).toBe(
+      '  web/a = 1  (version 1)\n~ web/a = 2  (version 2)\n+ web/b = 3  (version 1)\n- web/a  (version 3)\n',
+    );
+  });
+});
+
+describe('rollcall config edit', () => {
+  it('writes what the editor has changed, with the line end as before', async () => {
+    await told('set', 'a', 'one two');
+    vi.stubEnv('VISUAL', "sed -i -e 's/two/three/' -e '$a\\'");
+    expect((await config('edit', 'a')).stderr).toContain('a is set: version 2');
+    expect(await told('get', 'a')).toBe('one three');
+    expect((await config('edit', 'a')).stderr).toContain('nothing was changed');
+    vi.stubEnv('VISUAL', 'false');
+    expect((await config('edit', 'a')).exitCode).toBe(exitCodes.other);
+    expect(await told('history', 'a')).not.toContain('\n3 ');
+  });
+
+  it('writes nothing and keeps the text if somebody else has changed the key', async () => {
+    await told('set', 'a', 'one');
+    const script = scratch.file('editor.sh');
+    const { ROLLCALL_NAMESPACE, ROLLCALL_SERVER } = process.env;
+    writeFileSync(
+      script,
+      `echo mine > "$1"\nROLLCALL_SERVER=${ROLLCALL_SERVER} ROLLCALL_NAMESPACE=${ROLLCALL_NAMESPACE} ` +
+        `"${process.execPath}" dist/cli/launcher.cjs config set a theirs\n`,
+    );
+    vi.stubEnv('VISUAL', `sh ${script}`);
+    const { exitCode, stderr } = await config('edit', 'a');
+    expect(exitCode).toBe(exitCodes.conflict);
+    expect(await told('get', 'a')).toBe('theirs');
+    const [, kept = ''] = /your text is in (\S+)/.exec(stderr) ?? [];
+    const { readFileSync, rmSync } = await import('node:fs');
+    expect(readFileSync(kept, 'utf8')).toBe('mine\n');
+    rmSync(kept);
+  });
+});

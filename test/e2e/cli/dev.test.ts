@@ -1,0 +1,70 @@
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { freeRow } from '../../kit/processes/free-ports.ts';
+import { root } from '../../kit/project/project.ts';
+import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+
+const addressesIn = (text: string): object => JSON.parse(devDocument.exec(text)?.[0] ?? '{}') as object;
+
+it('`dev` has its ports in a row, and does without the last if that is in use', async () => {
+  const first = await freeRow(4);
+  const at = (port: number): string => `127.0.0.1:${port}`;
+  const whole = await startDev(first);
+  expect(addressesIn(whole.process.stdout)).toMatchObject({
+    server: at(first),
+    http: at(first + 2),
+    web: at(first + 3),
+    consul: null,
+  });
+  expect((await fetch(`http://${at(first + 3)}/metrics/services`)).status).toBe(200);
+  await whole.process.kill();
+  const other = createServer().listen(first + 3, '127.0.0.1');
+  await once(other, 'listening');
+  const { process: dev } = await startDev(first);
+  expect(addressesIn(dev.stdout)).toMatchObject({ server: at(first), http: at(first + 2), web: null });
+  expect(dev.stderr).toContain(`port ${first + 3} is in use`);
+  await dev.kill();
+  other.close();
+});
+
+it('`dev --data=~/registry` means the home directory, although shells leave ~ as it is there', async () => {
+  const scratch = new Scratch();
+  const dev = new RollcallProcess(['dev', '--port', '0', '--output', 'json', '--data=~/registry'], {
+    HOME: scratch.file('home'),
+  });
+  await dev.says(devDocument);
+  expect(addressesIn(dev.stdout)).toMatchObject({ directory: scratch.file('home/registry') });
+  await dev.kill();
+  scratch.remove();
+});
+
+/** Runs a command that has a network of its own: its ports are nobody else's. */
+function runApart(...command: readonly string[]) {
+  const args = ['-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', ...command];
+  return spawnSync('unshare', args, { cwd: root, encoding: 'utf8', timeout: 100_000 });
+}
+
+it("`dev` with its default ports answers Consul's clients where they look, unless somebody else does", (context) => {
+  if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
+  const program = join(root, 'test/e2e/cli/dev/default-ports.ts');
+  const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', program);
+  const [free, taken] = stdout.split('\n', 2).map((line) => JSON.parse(line || '{}') as object);
+  const server = '127.0.0.1:7400';
+  expect(free, `${stderr}`).toEqual({
+    server,
+    consul: '127.0.0.1:8500',
+    nodes: [expect.objectContaining({ Node: 'dev' })],
+    stderr: '',
+  });
+  expect(taken).toMatchObject({ server, consul: null, nodes: null });
+  expect(taken).toHaveProperty('stderr', expect.stringMatching(/^[^\n]*port 8500 is in use: [^\n]+\n$/));
+}, 120_000);
+
+it('`dev --port 0` loses no port between choosing it and listening there', (context) => {
+  if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
+  const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/cli/dev/few-ports.ts'));
+  expect(new Set(stdout.match(/127\.0\.0\.1:4000\d/g)).size, `${stderr}`).toBe(4);
+}, 120_000);

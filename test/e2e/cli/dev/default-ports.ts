@@ -1,0 +1,23 @@
+// Starts `rollcall dev` with its default ports, first with all of them free and then without that of Consul's clients.
+// Prints a line of JSON for each. It needs a network of its own: see dev.test.ts.
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { devDocument, RollcallProcess } from '../../../kit/support/cli/rollcall-process.ts';
+
+async function start(): Promise<void> {
+  const dev = new RollcallProcess(['dev', '--output', 'json']);
+  try {
+    await dev.says(devDocument);
+    const { consul, server } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as Record<string, string | null>;
+    const nodes = consul === null ? null : await (await fetch(`http://${consul}/v1/catalog/nodes`)).json();
+    console.log(JSON.stringify({ consul, server, nodes, stderr: dev.stderr }));
+  } finally {
+    await dev.kill();
+  }
+}
+
+await start();
+const other = createServer().listen(8500, '127.0.0.1');
+await once(other, 'listening');
+await start();
+other.close();

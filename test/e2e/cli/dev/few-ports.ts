@@ -1,0 +1,13 @@
+// Starts `rollcall dev --port 0` on a system that has hardly more ports than it needs, and prints its addresses.
+// It needs a network of its own: see dev.test.ts.
+import { writeFileSync } from 'node:fs';
+import { devDocument, RollcallProcess } from '../../../kit/support/cli/rollcall-process.ts';
+
+writeFileSync('/proc/sys/net/ipv4/ip_local_port_range', '40000 40005');
+const dev = new RollcallProcess(['dev', '--port', '0', '--output', 'json']);
+try {
+  await dev.says(devDocument);
+  console.log(dev.stdout);
+} finally {
+  await dev.kill();
+}

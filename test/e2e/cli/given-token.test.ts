@@ -1,0 +1,89 @@
+import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { devDocument, type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+const file = scratch.file('consul.token');
+const uuid = randomUUID();
+let dev: RollcallProcess;
+let web: string;
+
+beforeAll(async () => {
+  const started = await startDev();
+  dev = started.process;
+  vi.stubEnv('ROLLCALL_SERVER', started.address);
+  ({ web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string });
+  for (const service of ['web', 'db']) {
+    await cli('register', service, '--endpoint', 'main=http://10.0.0.7:80', '--id', 'a', '--persistent');
+  }
+});
+
+afterAll(async () => {
+  vi.unstubAllEnvs();
+  await dev.kill();
+  scratch.remove();
+});
+
+/** The services that a client of Consul sees, or the status of a refusal. */
+async function seen(headers: Readonly<Record<string, string>>): Promise<unknown> {
+  const response = await fetch(`http://${web}/v1/catalog/services`, { headers });
+  return response.ok ? Object.keys((await response.json()) as object) : response.status;
+}
+
+// The members themselves are the service `consul`.
+const visible = ['consul', 'web'];
+
+describe('a token that programs have already', () => {
+  it('counts as those of Rollcall do, until it is revoked', async () => {
+    writeFileSync(file, `${uuid}\n`);
+    const created = await cli('token', 'create', 'web', '--days', '0', '--file', file);
+    expect([created.exitCode, created.stdout]).toEqual([exitCodes.ok, '']);
+    expect(created.stderr).toContain('token:web is valid until: never.');
+    expect(created.stderr).not.toContain(uuid);
+    await cli('role', 'set', 'web', '--allow', 'read=web', '--for', 'token:web');
+    await cli('role', 'enforce', 'on');
+    expect(await seen({ 'x-consul-token': uuid })).toEqual(visible);
+    expect(await seen({ authorization: `Bearer ${uuid}` })).toEqual(visible);
+    expect((await cli('whoami', '--token-file', file)).stdout).toContain('token:web');
+    expect(await seen({ 'x-consul-token': randomUUID() })).toBe(403);
+    const renewed = await cli('token', 'renew', 'web');
+    expect(await seen({ 'x-consul-token': renewed.stdout.trim() })).toEqual(visible);
+    expect((await cli('token', 'list')).stdout.match(/^web /gm)).toHaveLength(2);
+    expect((await cli('token', 'revoke', 'web')).exitCode).toBe(exitCodes.ok);
+    expect(await seen({ 'x-consul-token': uuid })).toBe(403);
+  });
+
+  it('is taken from standard input for `-`, and is not in the JSON of the command', async () => {
+    const { stdout } = await cliWith(randomUUID(), 'token', 'create', 'piped', '--file', '-', '--output', 'json');
+    expect(JSON.parse(stdout)).toMatchObject({ schema: 'rollcall.token.v1', name: 'piped', token: null });
+  });
+
+  it('is refused a second time, for whichever name', async () => {
+    const text = randomUUID();
+    expect((await cliWith(text, 'token', 'create', 'first', '--file', '-')).exitCode).toBe(exitCodes.ok);
+    for (const name of ['first', 'second']) {
+      const again = await cliWith(text, 'token', 'create', name, '--file', '-');
+      expect([again.exitCode, again.stderr]).toEqual([
+        exitCodes.conflict,
+        expect.stringContaining('this token exists already, as token:first'),
+      ]);
+    }
+  });
+
+  it.each([
+    ['', 'has 0 characters'],
+    ['x'.repeat(31), 'has 31 characters'],
+    ['x'.repeat(1_025), 'has 1025 characters'],
+    [`${randomUUID()} ${randomUUID()}`, 'holds a space'],
+    [`${randomUUID()}\n${randomUUID()}\n`, 'a line break'],
+    [`\u00e4${randomUUID()}`, 'another character'],
+    ['x'.repeat(20_000), 'more than 16 KiB'],
+  ])('is refused if it is none that is safe: %j', async (text, problem) => {
+    const { exitCode, stderr } = await cliWith(text, 'token', 'create', 'bad', '--file', '-');
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(problem)]);
+    expect((await cli('token', 'list')).stdout).not.toMatch(/^bad /m);
+  });
+});

@@ -1,0 +1,163 @@
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { memberUri } from '../../../src/base/certificate-names.ts';
+import { authorityDays, issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+afterAll(() => scratch.remove());
+
+describe('rollcall init', () => {
+  it.each([
+    ['a', 'is no member'],
+    ['a-=h', 'is no member'],
+    ['a=h,a=i', 'named twice'],
+    ['a=h:65534', 'the port of a must be 1 to 65533'],
+    ['a=h:0', 'the port of a must be 1 to 65533'],
+    ['a=h,b=h', 'a and b need ports that are 3 apart'],
+    ['a=h:7410,b=h:7412', 'a and b need ports that are 3 apart'],
+  ])('refuses --members %s', async (members, problem) => {
+    const { exitCode, stderr } = await cli('init', '--members', members, '--directory', scratch.file('none'));
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(problem)]);
+  });
+});
+
+describe('rollcall certs', () => {
+  const folder = scratch.file('cluster');
+  const directory = ['--directory', folder];
+
+  it('refuses an address to join that is none', async () => {
+    const { exitCode, stderr } = await cli('certs', 'member', 'd=h', '--join', '10.0.0.1:x', ...directory);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('10.0.0.1:x')]);
+  });
+
+  it('says that it needs the authority, which was moved away', async () => {
+    await cli('init', '--members', 'a=127.0.0.1', ...directory);
+    renameSync(join(folder, 'authority'), scratch.file('safe'));
+    const { exitCode, stderr } = await cli('certs', 'renew', ...directory);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('put the folder "authority"')]);
+  });
+
+  it('renews nothing in a wrong folder, and says so', async () => {
+    const { exitCode, stderr } = await cli('certs', 'renew', '--directory', scratch.file('elsewhere'));
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('with --directory')]);
+  });
+});
+
+describe('the configuration of a member with an IPv6 address', () => {
+  const file = scratch.file('six/a/member.yaml');
+  beforeAll(() => cli('init', '--members', 'a=[fd00::1]', '--directory', scratch.file('six')));
+
+  it('listens on all addresses, and not on those of IPv4 alone', async () => {
+    expect(readFileSync(file, 'utf8')).toContain('client: "[::]:7400"\n  peer: "[::]:7401"\n');
+    const { exitCode, stderr, stdout } = await cli('check', file);
+    expect([exitCode, stdout + stderr]).toEqual([exitCodes.ok, expect.not.stringContaining('IPv4')]);
+  });
+
+  it('gets a warning if it listens on IPv4', async () => {
+    const text = readFileSync(file, 'utf8').replace('peer: "[::]:7401"', 'peer: 0.0.0.0:7401');
+    writeFileSync(file, text);
+    const { stderr, stdout } = await cli('check', file);
+    expect(stdout + stderr).toContain('listen.peer: is 0.0.0.0:7401, which takes IPv4 alone');
+  });
+});
+
+it('certificates name a host in ASCII and without a dot at its end', async () => {
+  await cli('init', '--members', 'a=münchen.example.', '--directory', scratch.file('named'));
+  const { subjectAltName } = new X509Certificate(readFileSync(scratch.file('named/a/member.crt')));
+  expect(subjectAltName).toContain('DNS:xn--mnchen-3ya.example,');
+});
+
+it('`rollcall check` names the files of an issuer of tokens that are missing', async () => {
+  await cli('init', '--members', 'a=127.0.0.1', '--directory', scratch.file('issuer'));
+  const file = scratch.file('issuer/a/member.yaml');
+  const issuer = {
+    issuer: 'https://k',
+    audience: 'rollcall',
+    algorithms: ['RS256'],
+    keys: 'https://k/jwks',
+    ca: 'no.crt',
+  };
+  writeFileSync(file, readFileSync(file, 'utf8').replace('auth:\n', `auth:\n  jwt: ${JSON.stringify([issuer])}\n`));
+  const { stderr, stdout } = await cli('check', file);
+  expect(stdout + stderr).toMatch(/auth\.jwt: .*no\.crt does not exist/);
+});
+
+it('clients learn the address of a further member', async () => {
+  const folder = scratch.file('grown');
+  await cli('init', '--members', 'a=10.0.0.1', '--directory', folder);
+  await cli('certs', 'member', 'b=[fd00::2]', '--join', '10.0.0.1:7400', '--directory', folder);
+  const variables = readFileSync(join(folder, 'clients/operator/client.env'), 'utf8');
+  expect(variables).toContain('ROLLCALL_SERVER=10.0.0.1:7400,[fd00::2]:7400\n');
+});
+
+it('a certificate expires with its authority at the latest', async () => {
+  const nowMs = Date.now();
+  const authority = await newAuthority('old', nowMs - (authorityDays - 10) * 86_400_000);
+  const { certificate } = await issue(authority, { name: 'a', uri: memberUri('a'), hosts: [], nowMs });
+  expect(new X509Certificate(certificate).validTo).toBe(new X509Certificate(authority.certificate).validTo);
+});
+
+describe('rollcall certs rotate', () => {
+  const folder = scratch.file('rotated');
+  const certs = (...args: readonly string[]) => cli('certs', ...args, '--directory', folder);
+  const text = (path: string): string => readFileSync(join(folder, path), 'utf8');
+  const authoritiesIn = (path: string): number => text(path).split('BEGIN CERTIFICATE').length - 1;
+  const trusted = ['a/members-ca.crt', 'a/clients-ca.crt', 'clients/operator/ca.crt'];
+  const isOf = (certificate: string, authority: string): boolean =>
+    new X509Certificate(text(certificate)).verify(new X509Certificate(text(authority)).publicKey);
+  beforeAll(() => cli('init', '--members', 'a=127.0.0.1', '--directory', folder));
+
+  it('replaces both authorities in three steps, and refuses any other order without a change', async () => {
+    const before = text('a/members-ca.crt');
+    const refused = async (args: readonly string[], problem: string): Promise<void> => {
+      const files = trusted.map(text).join('');
+      const { exitCode, stderr } = await certs('rotate', ...args);
+      expect([exitCode, stderr]).toEqual([exitCodes.conflict, expect.stringContaining(problem)]);
+      expect(trusted.map(text).join('')).toBe(files);
+    };
+    await refused(['--renew'], 'no authority is being replaced');
+    await refused(['--finish'], 'no authority is being replaced');
+
+    expect((await certs('rotate')).stdout).toContain('rollcall certs rotate --renew');
+    expect(trusted.map(authoritiesIn)).toEqual([2, 2, 2]);
+    await refused([], 'being replaced already');
+    // Some may not trust the new authorities yet.
+    await certs('renew');
+    expect((await certs('client', 'web')).stdout).toMatch(/web +client +\S+ +old/);
+    expect(authoritiesIn('clients/web/ca.crt')).toBe(2);
+    await refused(['--finish'], 'member a, client operator, client web');
+
+    expect((await certs('rotate', '--renew')).stdout).toContain('rollcall certs rotate --finish');
+    const { stdout } = await certs('list');
+    expect(stdout).toMatch(
+      /^NAME +KIND +EXPIRES +AUTHORITY +FOLDER\na +member +\S+ +new .+\noperator +client +\S+ +new/,
+    );
+    await refused([], 'being replaced already');
+
+    expect((await certs('rotate', '--finish')).exitCode).toBe(exitCodes.ok);
+    expect(trusted.map(authoritiesIn)).toEqual([1, 1, 1]);
+    expect(before).not.toContain(text('a/members-ca.crt'));
+    expect([isOf('a/member.crt', 'a/members-ca.crt'), isOf('clients/web/client.crt', 'a/clients-ca.crt')]).toEqual([
+      true,
+      true,
+    ]);
+    expect((await certs('list')).stdout).not.toContain('AUTHORITY');
+    await refused(['--finish'], 'no authority is being replaced\nnext: if you have just finished, all is done;');
+  });
+
+  it('finishes only when the last certificate of an old authority is renewed', async () => {
+    await certs('rotate');
+    const old = text('a/member.crt');
+    await certs('rotate', '--renew');
+    writeFileSync(join(folder, 'a/member.crt'), old);
+    const { stderr } = await certs('rotate', '--finish');
+    expect(stderr).toContain('still in use: member a\n');
+    await certs('renew');
+    expect((await certs('rotate', '--finish')).exitCode).toBe(exitCodes.ok);
+  });
+});

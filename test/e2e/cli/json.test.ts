@@ -1,0 +1,415 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { commandReasons, exitCodes } from '../../../src/cli/exit-codes.ts';
+import type { JsonDocumentName } from '../../../src/cli/output/json-documents.ts';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { ownReasons } from '../../../src/client/client-error.ts';
+import type { Session } from '../../../src/client/session/session-types.ts';
+import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
+import { folder, jsonPage } from '../../kit/support/cli/reference-pages.ts';
+import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
+import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli, cliWith, startCli } from '../../kit/support/cli/run-cli.ts';
+
+describe('docs/reference/json.md', () => {
+  // Updated by: npx vitest run test/e2e/cli/json.test.ts -u
+  it('names every field of every document', async () => {
+    await expect(jsonPage()).toMatchFileSnapshot(join(folder, 'json.md'));
+  });
+});
+
+describe('the reasons of docs/reference/json.md', () => {
+  it('are those of the client and of the command line, each once', () => {
+    const page = readFileSync(join(folder, 'json.md'), 'utf8');
+    const section = /^## Reasons\n(.*?)^<!--/ms.exec(page)?.[1] ?? '';
+    const named = [...section.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name);
+    expect(named).toEqual([...ownReasons, ...commandReasons]);
+  });
+});
+
+describe('JSON of the commands', () => {
+  const scratch = new Scratch();
+  const seen = new Set<string>();
+  const clients: RollcallClient[] = [];
+  let dev: RollcallProcess;
+
+  beforeAll(async () => {
+    const { process: started, address } = await startDev();
+    dev = started;
+    vi.stubEnv('ROLLCALL_SERVER', address);
+    vi.stubEnv('ROLLCALL_OUTPUT', 'json');
+  });
+
+  afterAll(async () => {
+    vi.unstubAllEnvs();
+    for (const client of clients) client.close();
+    await dev.kill();
+    scratch.remove();
+  });
+
+  /** One with an instance, so that it is there when this is done. */
+  async function openSession(): Promise<Session> {
+    const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
+    clients.push(client);
+    const session = client.openSession();
+    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.9', port: 80 }];
+    await session.register({ service: 'session', id: 'a', endpoints });
+    return session;
+  }
+
+  /** Every line of the text, each of which must be a document, and strictly as it is described. */
+  function documents(text: string, name: JsonDocumentName): readonly Readonly<Record<string, unknown>>[] {
+    expect(text).toMatch(/\n$/);
+    return text
+      .trimEnd()
+      .split('\n')
+      .map((line) => {
+        expect(line.startsWith(`{"schema":"${name}"`)).toBe(true);
+        seen.add(name);
+        return jsonDocuments[name].parse(JSON.parse(line));
+      });
+  }
+
+  async function printed(name: JsonDocumentName, ...args: readonly string[]) {
+    const { exitCode, stdout } = await cli(...args);
+    expect([args.join(' '), exitCode]).toEqual([args.join(' '), exitCodes.ok]);
+    const [document, ...more] = documents(stdout, name);
+    expect(more).toEqual([]);
+    return document;
+  }
+
+  it('is as described, for each that writes', async () => {
+    const web = ['register', 'web', '--id', 'a', '--endpoint', 'main=http://10.0.0.7:80'];
+    const all = [
+      '--tag',
+      't',
+      '--meta',
+      'k=v',
+      '--version-label',
+      '1.2.3',
+      '--zone',
+      'z',
+      '--region',
+      'r',
+      '--weight',
+      '7',
+    ];
+    await printed('rollcall.register-request.v1', ...web, ...all, '--ttl', '10s', '--dry-run');
+    await printed('rollcall.register-request.v1', ...web, '--persistent', '--dry-run');
+    expect(await printed('rollcall.register.v1', ...web, ...all, '--ttl', '60s')).toMatchObject({ replaced: false });
+    expect(await printed('rollcall.register.v1', ...web, '--persistent')).toMatchObject({ replaced: true, ttlMs: 0 });
+    await printed('rollcall.deregister-request.v1', 'deregister', 'web', '--id', 'b', '--dry-run');
+    expect(await printed('rollcall.deregister.v1', 'deregister', 'web', '--id', 'b')).toMatchObject({ existed: false });
+    const file = scratch.file('instances.yaml');
+    const endpoints = 'endpoints: [main=http://10.0.0.8:80]';
+    writeFileSync(file, `instances:\n- { service: db, id: a, ${endpoints} }\n- { service: db, id: b, ${endpoints} }\n`);
+    await printed('rollcall.apply-request.v1', 'apply', '-f', file, '--dry-run');
+    expect(await printed('rollcall.check.v1', 'check', file)).toMatchObject({
+      ok: true,
+      files: [{ kind: 'instances' }],
+    });
+    expect(await printed('rollcall.apply.v1', 'apply', '-f', file)).toMatchObject({ registered: 2, unchanged: 0 });
+    writeFileSync(
+      file,
+      `instances:\n- { service: db, id: a, ${endpoints} }\n- { service: db, id: b, ${endpoints}, zone: z }\n`,
+    );
+    expect(await printed('rollcall.apply.v1', 'apply', '-f', file)).toMatchObject({
+      registered: 0,
+      replaced: 1,
+      unchanged: 1,
+      instances: [
+        { file, id: 'a', outcome: 'unchanged' },
+        { file, id: 'b', outcome: 'replaced' },
+      ],
+    });
+  });
+
+  it('is as described, for each that reads', async () => {
+    await cli('register', 'read', '--id', 'a', '--endpoint', 'main=http://10.0.0.7:80', '--persistent', '--tag', 't');
+    expect(await printed('rollcall.services.v1', 'services', '--prefix', 're')).toMatchObject({
+      services: [{ service: 'read', instances: 1 }],
+    });
+    await printed('rollcall.discover.v1', 'discover', 'read');
+    await printed('rollcall.discover.v1', 'discover', 'read', '--stale');
+    const session = await openSession();
+    expect(await printed('rollcall.cluster-status.v1', 'cluster', 'status')).toMatchObject({
+      members: [{ sessions: 1, sessionStreams: 1 }],
+    });
+    await session.close();
+    const watch = startCli('watch', 'read', '--tag', 't');
+    await until(() => watch.stdout().includes('"snapshot"'), 'the snapshot');
+    await cli('register', 'read', '--id', 'b', '--endpoint', 'main=http://10.0.0.7:81', '--persistent', '--tag', 't');
+    await cli('register', 'read', '--id', 'b', '--endpoint', 'main=http://10.0.0.7:81', '--persistent');
+    await cli('deregister', 'read', '--id', 'a', '--reason', 'to see it');
+    await until(() => watch.stdout().includes('to see it'), 'all changes');
+    watch.interrupt();
+    await watch.exitCode;
+    const events = documents(watch.stdout(), 'rollcall.watch.v1').flatMap((batch) => batch['events']);
+    expect(events).toMatchObject([
+      { kind: 'put', instance: { id: 'a' } },
+      { kind: 'put', instance: { id: 'b' } },
+      { kind: 'leaves', key: { service: 'read', id: 'b' } },
+      { kind: 'delete', key: { id: 'a' }, cause: 'deregistered', reason: 'to see it' },
+    ]);
+    documents(devDocument.exec(dev.stdout)?.[0] ?? '', 'rollcall.dev.v1');
+  });
+
+  it('is as described, for what can be called', async () => {
+    const web = ['register', 'call', '--endpoint', 'main=http://10.0.0.7:80', '--version', '1.0.0'];
+    await cli(...web, '--id', 'a', '--persistent', '--health', 'http:/healthz');
+    await cli(...web, '--id', 'b', '--ttl', '1h');
+    expect(await printed('rollcall.resolve.v1', 'resolve', 'call')).toMatchObject({ registered: 2 });
+    const drain = await printed('rollcall.drain.v1', 'drain', 'call', '--id', 'b', '--reason', 'x', '--wait', '30s');
+    expect(drain).toMatchObject({ selector: { id: 'b' }, instances: 1, acknowledged: true, behind: [] });
+    expect(await printed('rollcall.drain.v1', 'drain', 'call', '--version', '2')).toMatchObject({ acknowledged: null });
+    expect(await printed('rollcall.explain.v1', 'explain', 'call')).toMatchObject({
+      instances: [
+        { instance: { id: 'a', check: { kind: 'http', path: '/healthz' } }, lease: null },
+        { instance: { id: 'b', callable: false, condition: { drain: { reason: 'x' } } }, lease: { ttlMs: 3_600_000 } },
+      ],
+      drains: [{}, {}],
+    });
+    await printed('rollcall.discover.v1', 'discover', 'call');
+    await printed('rollcall.undrain.v1', 'drain', 'call', '--id', 'b', '--undo');
+    await printed('rollcall.policy-set.v1', 'route', 'call', 'v2=10');
+    await printed('rollcall.policy-set.v1', 'secure', 'call', '--trust', 'ca');
+    expect(await printed('rollcall.route.v1', 'route', 'call')).toMatchObject({ versions: [{ version: 'v2' }, {}] });
+    await printed('rollcall.policies.v1', 'secure', 'call');
+    await printed('rollcall.policies.v1', 'route');
+    await cli(
+      'register',
+      'traced',
+      '--id',
+      'a',
+      '--endpoint',
+      `main=grpc://${process.env['ROLLCALL_SERVER']}`,
+      '--persistent',
+    );
+    await printed('rollcall.trace.v1', 'trace', 'traced');
+    await printed('rollcall.map.v1', 'map');
+    await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
+    await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
+    await printed('rollcall.policies.v1', 'fallback');
+    expect(await printed('rollcall.explain.v1', 'explain', 'call')).toMatchObject({ fallback: { atLeast: 1 } });
+    await printed('rollcall.remotes.v1', 'remote', 'list');
+    await printed('rollcall.remote-set.v1', 'remote', 'remove', 'eu');
+    await printed('rollcall.discover.v1', 'discover', 'call');
+  });
+
+  it('is as described for the members of a cluster', async () => {
+    const double = await ClusterDouble.start();
+    try {
+      const print = (name: JsonDocumentName, ...args: readonly string[]) =>
+        printed(name, 'cluster', ...args, '--server', double.address);
+      expect(await print('rollcall.cluster-members.v1', 'members')).toMatchObject({ removedIds: [] });
+      expect(await print('rollcall.cluster-members.v1', 'remove', 'c')).toMatchObject({ removedIds: ['c'] });
+      expect(await print('rollcall.cluster-transfer.v1', 'transfer', 'b')).toMatchObject({ leader: 'b' });
+      const top = await printed('rollcall.top.v1', 'top', '--interval', '20ms', '--server', double.address);
+      expect(top).toMatchObject({ leader: 'a', writesPerSecond: 0, members: [{ appliedPerSecond: 0 }, {}, {}] });
+      const status = await cli('status', '--server', double.address);
+      expect(documents(status.stdout, 'rollcall.status.v1')).toMatchObject([{ leader: 'a', answering: 1 }]);
+      expect(await print('rollcall.cluster-status.v1', 'status')).toMatchObject({
+        leader: 'a',
+        members: [{ memberId: 'a' }, { memberId: 'b', kind: 'voter' }, { memberId: 'c', kind: 'unknown' }],
+      });
+    } finally {
+      await double.stop();
+    }
+  });
+
+  it('is as described for certificates', async () => {
+    const directory = ['--directory', scratch.file('tls')];
+    const certificates = [
+      { name: 'a', kind: 'member' },
+      { name: 'operator', kind: 'client' },
+    ];
+    const made = await printed('rollcall.certificates.v1', 'init', '--members', 'a=127.0.0.1', ...directory);
+    expect(made).toMatchObject({ certificates });
+    expect(await printed('rollcall.certificates.v1', 'certs', 'list', ...directory)).toEqual(made);
+  });
+
+  it('is as described for what a command is given at changes', async () => {
+    const file = scratch.file('given');
+    const copy = `require('node:fs').writeFileSync(${JSON.stringify(file)}, require('node:fs').readFileSync(0))`;
+    const { exitCode } = await cli('watch', '--prefix', 're', '--once', '--', process.execPath, '-e', copy);
+    expect(exitCode).toBe(exitCodes.ok);
+    documents(scratch.read('given'), 'rollcall.present.v1');
+  });
+
+  it.each([
+    [
+      'what the member refuses',
+      ['register', 'x', '--id', 'a', '--endpoint', 'm=p://h:1', '--ttl', '999ms'],
+      exitCodes.usage,
+      { reason: 'INVALID_FIELD', code: 'INVALID_ARGUMENT', field: 'ttl_ms' },
+    ],
+    [
+      'a conflict',
+      ['deregister', 'db', '--id', 'a', '--incarnation', '999999'],
+      exitCodes.conflict,
+      { reason: 'SUPERSEDED' },
+    ],
+    ['what is not there', ['discover', 'nobody'], exitCodes.notFound, { reason: 'UNKNOWN_SERVICE', code: 'NOT_FOUND' }],
+    ['an option that is none', ['discover', 'x', '--nope'], exitCodes.usage, { reason: 'USAGE', field: 'nope' }],
+    ['an option that is missing', ['deregister', 'x'], exitCodes.usage, { reason: 'USAGE', field: 'id' }],
+    ['an argument that is missing', ['discover'], exitCodes.usage, { reason: 'USAGE', field: 'service' }],
+    [
+      'a value that is none',
+      ['discover', 'x', '--timeout', '1'],
+      exitCodes.usage,
+      { reason: 'USAGE', field: 'timeout' },
+    ],
+    [
+      'a range that is none',
+      ['discover', 'x', '--version-range', '^^'],
+      exitCodes.usage,
+      { reason: 'INVALID_FIELD', field: 'filter.version_range' },
+    ],
+    ['no command', [], exitCodes.usage, { reason: 'USAGE' }],
+    ['a file that is wrong', ['apply', '-f', '-'], exitCodes.usage, { reason: 'INVALID_FIELD', field: 'prot' }],
+    ['a command behind -- where none is taken', ['services', '--', 'x'], exitCodes.usage, { reason: 'USAGE' }],
+  ] as const)('is on standard error for %s', async (_, args, exitCode, facts) => {
+    const result = await cliWith('service: a\nid: a\nendpoints: [m=p://h:1]\nprot: 1\n', ...args);
+    expect(result.exitCode).toBe(exitCode);
+    const [document] = documents(result.stderr, 'rollcall.error.v1');
+    expect(document).toMatchObject({ exitCode, ...facts });
+    expect([String(document?.['message']).length > 5, String(document?.['hint']).length > 10]).toEqual([true, true]);
+  });
+
+  it('tells as an error that nobody listens', async () => {
+    const { exitCode, stderr } = await cli('services', '--server', await deadAddress());
+    expect(exitCode).toBe(exitCodes.unavailable);
+    expect(documents(stderr, 'rollcall.error.v1')).toMatchObject([{ reason: 'UNREACHABLE', code: 'UNAVAILABLE' }]);
+  });
+
+  it('is as described, for rights and history', async () => {
+    expect((await cli('role', 'set', 'web', '--allow', 'read=web', '--for', 'token:ci')).exitCode).toBe(exitCodes.ok);
+    const rules = ['--allow', 'read,configure=key:default/web/*', '--allow', 'configure=lock:prod/x'];
+    const { stderr } = await cli('role', 'set', 'settings', ...rules, '--for', 'token:ci');
+    expect(stderr).toContain('note: prod/x is in namespace prod; for namespace default write default/prod/x\n');
+    expect(stderr).not.toContain('web');
+    expect(await printed('rollcall.roles.v1', 'role', 'list')).toMatchObject({
+      enforcement: 'off',
+      roles: [
+        {
+          name: 'settings',
+          rules: [
+            { verbs: ['read', 'configure'], key: 'default/web/*' },
+            { verbs: ['configure'], lock: 'prod/x' },
+          ],
+        },
+        { name: 'web', rules: [{ verbs: ['read'], service: 'default/web' }], identities: ['token:ci'] },
+      ],
+    });
+    const created = await printed('rollcall.token.v1', 'token', 'create', 'ci');
+    expect(created?.['token']).toMatch(/^rct_[\w-]{43}$/);
+    const second = await cli('token', 'create', 'ci');
+    expect([second.exitCode, second.stderr]).toEqual([
+      exitCodes.conflict,
+      expect.stringContaining('see all tokens: `rollcall token list`'),
+    ]);
+    writeFileSync(scratch.file('ci.token'), String(created?.['token']));
+    const denied = await cli('whoami', '--can', 'read', 'key:default/*', '--token-file', scratch.file('ci.token'));
+    expect(denied.stderr).toContain("--allow read='key:default/*' --for token:ci`");
+    const renewed = await printed('rollcall.token.v1', 'token', 'renew', 'ci');
+    expect(renewed?.['token']).toMatch(/^rct_[\w-]{43}$/);
+    expect((await cli('token', 'renew', 'absent')).stderr).toContain('has no token to renew');
+    const listed = await printed('rollcall.tokens.v1', 'token', 'list');
+    expect(listed).toMatchObject({ tokens: [{ name: 'ci' }, { name: 'ci' }] });
+    const id = jsonDocuments['rollcall.tokens.v1'].parse(listed).tokens[1]?.id ?? '';
+    expect((await cli('token', 'revoke', 'ci', '--id', id)).exitCode).toBe(exitCodes.usage);
+    expect((await cli('token', 'revoke', '--id', id)).exitCode).toBe(exitCodes.ok);
+    expect((await cli('token', 'revoke', '--id', id)).exitCode).toBe(exitCodes.notFound);
+    expect(await printed('rollcall.tokens.v1', 'token', 'list')).toMatchObject({ tokens: [{ name: 'ci' }] });
+    expect(await printed('rollcall.whoami.v1', 'whoami')).toMatchObject({ identity: 'anonymous', allowed: null });
+    expect((await cli('token', 'revoke', 'absent')).exitCode).toBe(exitCodes.notFound);
+    expect((await cli('token', 'revoke', 'ci')).exitCode).toBe(exitCodes.ok);
+    const revoked = await cli('whoami', '--can', 'read', 'web', '--token-file', scratch.file('ci.token'));
+    expect([revoked.exitCode, revoked.stdout]).toEqual([exitCodes.denied, expect.stringContaining('"allowed":false')]);
+    expect((await cli('role', 'delete', 'absent')).exitCode).toBe(exitCodes.notFound);
+    const endpoint = 'main=http://10.0.0.7:81';
+    await printed('rollcall.register.v1', 'register', 'web', '--id', 'h', '--persistent', '--endpoint', endpoint);
+    const history = await printed('rollcall.history.v1', 'history', 'web', '--limit', '1');
+    expect(history).toMatchObject({ service: 'web', changes: [{ identity: 'anonymous' }] });
+  });
+
+  it('is as described, for configuration', async () => {
+    expect(await printed('rollcall.config-set.v1', 'config', 'set', 'a', '1')).toMatchObject({ version: 1 });
+    const bytes = scratch.file('bytes');
+    writeFileSync(bytes, Buffer.from([0, 1]));
+    await printed('rollcall.config-set.v1', 'config', 'set', 'a', '--file', bytes);
+    const entry = { key: 'a', value: null, base64: 'AAE=', version: 2, identity: 'anonymous' };
+    expect(await printed('rollcall.config-get.v1', 'config', 'get', 'a')).toMatchObject({ entry });
+    expect(await printed('rollcall.config-list.v1', 'config', 'list')).toMatchObject({ entries: [entry] });
+    const before = { version: 1, value: '1' };
+    const history = await printed('rollcall.config-history.v1', 'config', 'history', 'a');
+    expect(history).toMatchObject({ entries: [entry, before] });
+    expect(await printed('rollcall.config-diff.v1', 'config', 'diff', 'a')).toMatchObject({ before, after: entry });
+    const file = scratch.file('settings.yaml');
+    writeFileSync(file, 'imported: 1\n');
+    const document = await printed('rollcall.config-import.v1', 'config', 'import', file);
+    expect(document).toMatchObject({ created: 1, keys: [{ key: 'imported', outcome: 'created', version: 1 }] });
+    const released = await printed('rollcall.config-release.v1', 'config', 'release', 'imported', '2', '--share', '9');
+    expect(released).toMatchObject({ key: 'imported', share: 9, version: 1 });
+    const watch = startCli('config', 'watch', 'a');
+    await until(() => watch.stdout() !== '', 'the keys');
+    await printed('rollcall.config-delete.v1', 'config', 'delete', 'a');
+    await until(() => watch.stdout().includes('"deleted":true'), 'the deletion');
+    watch.interrupt();
+    await watch.exitCode;
+    const deleted = { key: 'a', deleted: true, version: 3 };
+    expect(documents(watch.stdout(), 'rollcall.config-watch.v1')).toMatchObject([
+      { changed: [entry] },
+      { changed: [deleted] },
+    ]);
+  });
+
+  it('is as described, for locks', async () => {
+    const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
+    clients.push(client);
+    const lock = await client.lock('json', { reason: 'a test' });
+    const locks = await printed('rollcall.locks.v1', 'locks', 'json');
+    expect(locks).toMatchObject({ locks: [{ name: 'json', fence: lock.fence, holder: { reason: 'a test' } }] });
+    await lock.unlock();
+  });
+
+  it('is as described, for backups', async () => {
+    const file = scratch.file('backup');
+    expect(await printed('rollcall.snapshot.v1', 'snapshot', 'save', file)).toMatchObject({ file });
+    expect(await printed('rollcall.snapshot.v1', 'snapshot', 'inspect', file)).toMatchObject({ file });
+    const restore = ['snapshot', 'restore', file, '--into-running'];
+    await printed('rollcall.config-delete.v1', 'config', 'delete', 'imported');
+    const change = { kind: 'key', namespace: 'default', name: 'imported', outcome: 'added' };
+    const restored = await printed('rollcall.snapshot-restore.v1', ...restore, '--keys', 'imported');
+    expect(restored).toMatchObject({ dryRun: false, added: 1, changes: [change] });
+    const config = scratch.file('restored.yaml');
+    const member = '{id: a, peer: "127.0.0.1:1", client: "127.0.0.1:2"}';
+    const listen = '{client: "127.0.0.1:2", peer: "127.0.0.1:1", http: "127.0.0.1:3"}';
+    writeFileSync(
+      config,
+      `memberId: a\ndataDirectory: ${scratch.file('restored')}\ninitialMembers: [${member}]\nlisten: ${listen}\n`,
+    );
+    const begun = await printed('rollcall.restored.v1', 'snapshot', 'restore', file, '--config', config);
+    expect(begun).toMatchObject({ formerFolder: '' });
+  });
+
+  it('is as described, for copies from and to other registries', async () => {
+    const { process: other } = await startDev();
+    onTestFinished(() => other.kill());
+    const url = `http://${(JSON.parse(devDocument.exec(other.stdout)?.[0] ?? '') as { web: string }).web}`;
+    const exported = await printed('rollcall.copy.v1', 'export', '--to', `consul=${url}`, '--service', 'read');
+    expect(exported).toMatchObject({ written: [{ service: 'read', id: 'read:b@rollcall' }] });
+    const file = scratch.file('sync.yaml');
+    writeFileSync(file, `registries: {consul: {kind: consul, url: "${url}"}}`);
+    const removed = await printed('rollcall.sync-remove.v1', 'sync', 'remove', 'consul', '--config', file);
+    expect(removed).toMatchObject({ imported: [], exported: [{ service: 'read' }] });
+    expect(await printed('rollcall.sync-status.v1', 'sync', 'status')).toMatchObject({ syncs: [] });
+  });
+
+  it('was seen of every document', () => {
+    expect([...seen].sort()).toEqual(Object.keys(jsonDocuments).sort());
+  });
+});

@@ -1,0 +1,81 @@
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { programFrame } from '../../../src/base/system-program.ts';
+import { root } from '../../kit/project/project.ts';
+
+// Stands in for the command line: uses the pool once, then says how many threads the process has.
+const countThreads = `
+const { readdirSync, stat } = require('node:fs');
+stat('.', () => {
+  const threads = readdirSync('/proc/self/task').length;
+  process.stdout.write(JSON.stringify({ size: process.env.UV_THREADPOOL_SIZE, threads }));
+});
+`;
+
+describe('the launcher', () => {
+  let folder: string;
+  let launcher: string;
+
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'rollcall-launcher-'));
+    launcher = join(folder, 'cli/launcher.cjs');
+    mkdirSync(dirname(launcher));
+    copyFileSync(join(root, 'dist/cli/launcher.cjs'), launcher);
+  });
+
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  function run(main: string, env: NodeJS.ProcessEnv): { status: number | null; stdout: string; stderr: string } {
+    writeFileSync(join(folder, 'cli/main.cjs'), `${programFrame.begin}${main}${programFrame.end}`);
+    return spawnSync(process.execPath, [launcher], { env, encoding: 'utf8' });
+  }
+
+  it('gives the process a pool of sixteen threads, unless the environment says otherwise', (context) => {
+    if (process.platform !== 'linux') context.skip('counts threads in /proc, which only Linux has');
+    expect(readdirSync('/proc/self/task').length).toBeGreaterThan(1);
+    const { UV_THREADPOOL_SIZE: _set, ...env } = process.env;
+    const counted = (extra: NodeJS.ProcessEnv): unknown => JSON.parse(run(countThreads, { ...env, ...extra }).stdout);
+    const one = counted({ UV_THREADPOOL_SIZE: '1' });
+    expect(one).toEqual({ size: '1', threads: expect.any(Number) });
+    const base = (one as { threads: number }).threads - 1;
+    expect(counted({})).toEqual({ size: '16', threads: base + 16 });
+    expect(counted({ UV_THREADPOOL_SIZE: '7' })).toEqual({ size: '7', threads: base + 7 });
+  });
+
+  it('ends by a signal as the first process of a container, until the program handles them itself', (context) => {
+    if (process.platform !== 'linux') context.skip('finds its number in /proc, which only Linux has');
+    const preload = join(folder, 'first.cjs');
+    writeFileSync(preload, "Object.defineProperty(process, 'pid', { value: 1 });\n");
+    const env = { ...process.env, NODE_OPTIONS: `--require ${preload}` };
+    const struck = `const { readlinkSync } = require('node:fs');
+      setTimeout(() => undefined, 60_000);
+      process.kill(Number(readlinkSync('/proc/self')), 'SIGTERM');`;
+    expect(run(struck, env)).toMatchObject({ status: 143, signal: null });
+    expect(run(`process.on('SIGTERM', () => process.exit(7));\n${struck}`, env)).toMatchObject({ status: 7 });
+  });
+
+  it('opens no debugger at SIGUSR1', (context) => {
+    if (process.platform !== 'linux') context.skip('finds its number in /proc, which only Linux has');
+    const struck = `const { readlinkSync } = require('node:fs');
+      process.kill(Number(readlinkSync('/proc/self')), 'SIGUSR1');
+      setTimeout(() => undefined, 500);`;
+    expect(run(struck, process.env)).toMatchObject({ status: 0, signal: null, stderr: '' });
+  });
+
+  it('says why when the program cannot be loaded', () => {
+    const result = run("throw new Error('no such luck');", process.env);
+    expect(result.status).toBe(1);
+    expect(result.stderr).toMatch(/^rollcall could not start: Error: no such luck/);
+  });
+
+  it('refuses a Node.js that is too old', () => {
+    const preload = join(folder, 'older.cjs');
+    writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '20.18.3' });\n");
+    const result = run('process.exitCode = 0;', { ...process.env, NODE_OPTIONS: `--require ${preload}` });
+    expect(result.status).toBe(2);
+    expect(result.stderr).toMatch(/needs Node\.js 20\.19 or newer, this is 20\.18\.3/);
+  });
+});

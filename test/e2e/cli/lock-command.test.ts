@@ -1,0 +1,112 @@
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+
+const scratch = new Scratch();
+const started: RollcallProcess[] = [];
+const address = inject('members');
+const client = new RollcallClient({ servers: address.split(',') });
+
+afterEach(async () => {
+  await Promise.all(started.splice(0).map((each) => each.kill()));
+});
+
+afterAll(() => {
+  client.close();
+  scratch.remove();
+});
+
+function start(...args: readonly string[]): RollcallProcess {
+  const each = new RollcallProcess(args, { ROLLCALL_SERVER: address, NOTES: scratch.file('notes') });
+  started.push(each);
+  return each;
+}
+
+/** Runs this script with the lock. */
+const lock = (name: string, script: string, ...options: readonly string[]): RollcallProcess =>
+  start('lock', name, ...options, '--', '/bin/sh', '-c', script);
+
+const waits = (name: string): Promise<true> =>
+  waitFor(`somebody to wait for ${name}`, 50_000, async () => {
+    const { locks } = await client.listLocks({ prefix: name });
+    return locks[0]?.waiting === 1 || undefined;
+  });
+
+describe('rollcall lock', () => {
+  it('runs one command after the other, each with a greater token, and ends with their codes', async () => {
+    const tell = 'echo "$ROLLCALL_LOCK $ROLLCALL_FENCE"';
+    const first = lock('one', `${tell}; until [ -e "$NOTES" ]; do sleep 0.05; done; exit 7`);
+    await first.says('one ');
+    const second = lock('one', tell);
+    await waits('one');
+    const list = start('locks', 'one');
+    expect(await list.exitCode).toBe(0);
+    expect(list.stdout).toMatch(
+      /^LOCK +TOKEN +HOLDER +SINCE +WAITING\none +\d+ +anonymous \(.+\) .+ ago +anonymous \(/,
+    );
+    expect(await lock('one', 'true', '--no-wait').exitCode).toBe(6);
+    expect(second.stdout).toBe('');
+    writeFileSync(scratch.file('notes'), '');
+    expect([await first.exitCode, await second.exitCode]).toEqual([7, 0]);
+    const [a = 0, b = 0] = [first, second].map(({ stdout }) => Number(/^one (\d+)\n$/.exec(stdout)?.[1]));
+    expect(b).toBeGreaterThan(a);
+  });
+
+  it('passes signals on, and keeps the lock until the command has ended', async () => {
+    const onSignal = 'sleep 0.3; echo done > $NOTES.signals; exit 3';
+    const first = lock('signals', `trap "${onSignal}" TERM; echo up; while :; do sleep 0.05; done`);
+    await first.says('up');
+    const second = lock('signals', 'cat $NOTES.signals');
+    await waits('signals');
+    first.signal('SIGTERM');
+    expect([await first.exitCode, await second.exitCode, second.stdout]).toEqual([3, 0, 'done\n']);
+  });
+
+  it('leaves the queue if it is interrupted', async () => {
+    const held = await client.lock('queue');
+    const waiting = lock('queue', 'true');
+    await waits('queue');
+    waiting.signal('SIGINT');
+    expect(await waiting.exitCode).toBe(130);
+    expect((await client.listLocks({ prefix: 'queue' })).locks).toMatchObject([{ waiting: 0 }]);
+    await held.unlock();
+  });
+
+  it('stops its command when the lock is lost, and says so', async () => {
+    const each = lock('lost', 'echo up; exec sleep 60');
+    await each.says('up');
+    const { locks } = await client.listLocks({ prefix: 'lost' });
+    await client.revokeLease({ leaseId: locks[0]?.holder.leaseId ?? 0 });
+    expect(await each.exitCode).toBe(6);
+    expect(each.stderr).toContain('the lock lost is lost: its lease has ended');
+  });
+
+  it.each(['SIGKILL', 'SIGSTOP'] as const)(
+    'has its command killed before the next begins, after %s',
+    async (signal) => {
+      const name = `gone-${signal.toLowerCase()}`;
+      const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
+      await each.says(/^\d+\n/);
+      const pid = Number.parseInt(each.stdout, 10);
+      await waitFor('its guard', 50_000, async () => {
+        const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
+        return lines.some((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`)) || undefined;
+      });
+      each.signal(signal);
+      const next = await client.lock(name);
+      // Nobody may have fetched its exit code yet.
+      expect(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout).toMatch(/^(?:Z.*\n)?$/);
+      await next.unlock();
+      each.signal('SIGCONT');
+    },
+  );
+
+  it('says how to write it without a command', async () => {
+    const each = start('lock', 'x');
+    expect(await each.exitCode).toBe(2);
+    expect(each.stderr).toContain('write it after --');
+  });
+});

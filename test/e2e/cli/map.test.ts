@@ -1,0 +1,128 @@
+// The map of three real members, whose clients are spread over them.
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client, credentials } from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { methods } from '../../../src/client/connection/methods.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { XdsClient } from '../../kit/doubles/xds-client.ts';
+import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { soon } from '../../kit/support/remote/places.ts';
+
+const { v1 } = rollcall;
+const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
+let directory: string;
+let cluster: ProcessCluster;
+let admin: RollcallClient;
+
+function addressOf(member: number): string {
+  return `127.0.0.1:${cluster.members[member % 3]?.client}`;
+}
+
+function clientAt(member: number, options: ClientOptions = {}): RollcallClient {
+  const client = new RollcallClient({ servers: addressOf(member), ...options });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function arrowsOf(client: RollcallClient, service?: string): Promise<string[]> {
+  const { arrows } = await client.map({ service });
+  return arrows.map(({ caller, identity, target }) => `${caller || identity} ${target}`.replaceAll('default/', ''));
+}
+
+function run(args: readonly string[], token?: string): Promise<{ readonly stdout: string; readonly stderr: string }> {
+  const options = { env: { ...process.env, ROLLCALL_SERVER: addressOf(0), ROLLCALL_TOKEN: token }, timeout: 60_000 };
+  return new Promise((resolve) => {
+    execFile(process.execPath, [launcher, ...args], options, (_error, stdout, stderr) => resolve({ stdout, stderr }));
+  });
+}
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-map-'));
+  const extraConfiguration = 'auth: {administrators: [anonymous]}\n';
+  cluster = new ProcessCluster({ directory, members: await planMembers(3, true), extraConfiguration });
+  cluster.startAll();
+  await cluster.whole(30_000);
+  admin = new RollcallClient({ servers: addressOf(0) });
+});
+afterAll(async () => {
+  admin?.close();
+  await cluster?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+it('shows ten services that call each other, in the terminal, in metrics and before a drain', async () => {
+  const programs = Array.from({ length: 10 }, async (_, i) => {
+    const client = clientAt(i);
+    const instance = { service: `s${i}`, id: 'a', endpoints };
+    if (i % 2 === 0) await client.openSession().register(instance);
+    else await client.register({ instance, lifetime: { persistent: true } });
+    return client;
+  });
+  const resolvers = (await Promise.all(programs)).map((client, i) => client.resolver(`s${(i + 1) % 10}`));
+  await Promise.all(resolvers.map((resolver) => resolver.ready()));
+  const calls = setInterval(() => resolvers.forEach((each, i) => each.pick().done({ erred: i === 0 })), 50);
+  onTestFinished(() => clearInterval(calls));
+  const ring = Array.from({ length: 10 }, (_, i) => `s${i} s${(i + 1) % 10}`);
+  await vi.waitFor(async () => expect(await arrowsOf(admin)).toEqual(ring), soon);
+  const { stdout } = await run(['map', 's1']);
+  expect(stdout).toMatch(/^CALLER +SERVICE +PROGRAMS +CALLS +ERRORS +MEAN +SLOWEST\ns0 +s1 +1 +[\d.]+\/s +100% /);
+  expect(stdout).toMatch(/^s1 +s2 +1 +[\d.]+\/s +0% +[\d.]+ ms +[\d.]+ ms\n$/m);
+  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[1]?.web}/metrics/map`)).text();
+  expect(metrics).toMatch(
+    /^rollcall_map_errors_per_second\{caller="default\/s0",namespace="default",service="s1"\} [1-9]/m,
+  );
+  expect((await run(['drain', 's1', '--id', 'later'])).stderr).toMatch(/^s1 is called by s0 \([\d.]+\/s\)$/m);
+});
+
+it('names a program in another language by what it registers, and a proxy by its cluster', async () => {
+  const channel = new Client(addressOf(1), credentials.createInsecure());
+  const same = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
+  const [watch, renewals] = [methods.watch, methods.keepAlive].map((path) =>
+    channel.makeBidiStreamRequest(path, same, same).on('error', () => undefined),
+  );
+  const proxy = new XdsClient(addressOf(2));
+  onTestFinished(() => (watch?.cancel(), renewals?.cancel(), channel.close(), proxy.close()));
+  watch?.write(v1.WatchRequest.encode({ create: { watchId: 1, service: 'ledger' } }).finish());
+  await vi.waitFor(async () => expect(await arrowsOf(admin, 'ledger')).toEqual(['anonymous ledger']), soon);
+  const { leaseId } = await admin.register({ instance: { service: 'batch', endpoints }, lifetime: { ttlMs: 60_000 } });
+  renewals?.write(v1.KeepAliveRequest.encode({ leaseIds: [leaseId] }).finish());
+  proxy.send('ClusterLoadAssignment', { node: { cluster: 'shop/edge' }, resourceNames: ['ledger'] });
+  await vi.waitFor(
+    async () => expect(await arrowsOf(admin, 'ledger')).toEqual(['batch ledger', 'shop/edge ledger']),
+    soon,
+  );
+});
+
+it('shows an arrow only to those who may read both services, and believes no foreign name', async () => {
+  const tokenWith = async (name: string, read: readonly string[], registers: readonly string[] = []) => {
+    const rules = [
+      ...read.map((service) => ({ verbs: ['read' as const], service: `default/${service}` })),
+      ...registers.map((service) => ({ verbs: ['register' as const], service: `default/${service}` })),
+    ];
+    await admin.access.putRole({ name, rules, identities: [`token:${name}`] });
+    return (await admin.access.createToken({ name })).token;
+  };
+  const [shop, liar, both, onlyBank, onlyShop] = await Promise.all([
+    tokenWith('shop', ['bank'], ['shop']),
+    tokenWith('liar', ['bank']),
+    tokenWith('both', ['shop', 'bank']),
+    tokenWith('only-bank', ['bank']),
+    tokenWith('only-shop', ['shop']),
+  ]);
+  await admin.access.enforce('on');
+  for (const token of [shop, liar]) clientAt(0, { token, serviceName: 'shop' }).resolver('bank');
+  const seenWith = (token: string | undefined) => arrowsOf(clientAt(0, { token }));
+  await vi.waitFor(async () => expect(await seenWith(both)).toEqual(['shop bank', 'token:liar bank']), soon);
+  expect(await seenWith(onlyBank)).toEqual(['token:liar bank']);
+  expect(await seenWith(onlyShop)).toEqual([]);
+  // Without the right, the error and `rollcall trace` say which one is missing.
+  const missing = 'token:only-shop has no right to read default/bank';
+  await expect(clientAt(0, { token: onlyShop }).fetch('bank', '/')).rejects.toThrow(missing);
+  const traced = await run(['trace', 'bank'], onlyShop);
+  expect(traced.stderr).toContain(missing);
+});

@@ -1,0 +1,111 @@
+import { spawnSync } from 'node:child_process';
+import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { launcher } from '../../kit/processes/process-cluster.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
+
+const started: RollcallProcess[] = [];
+const address = inject('members');
+const client = new RollcallClient({ servers: address.split(',') });
+
+afterEach(async () => {
+  await Promise.all(started.splice(0).map((each) => each.kill()));
+});
+
+afterAll(() => client.close());
+
+/** Like most scripts, this one does not pass signals on. It prints the id of the process that it starts. */
+const script = 'sleep 1000 & echo "worker $!"; wait; echo done';
+
+function start(args: readonly string[], text = script): RollcallProcess {
+  const each = new RollcallProcess([...args, '--', '/bin/sh', '-c', text], { ROLLCALL_SERVER: address });
+  started.push(each);
+  return each;
+}
+
+async function workerOf(each: RollcallProcess): Promise<number> {
+  await each.says(/^worker \d+\n/m);
+  return Number(/^worker (\d+)\n/m.exec(each.stdout)?.[1]);
+}
+
+/** A zombie does not run. */
+function isRunning(pid: number): boolean {
+  return /^[^Z]/.test(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout);
+}
+
+const run = ['run', 'group', '--endpoint', 'main=http://127.0.0.1:9', '--no-wait'];
+const lock = ['lock', 'group'];
+const watch = ['watch', 'group'];
+const watchOnce = ['watch', 'group', '--once'];
+
+describe('what a command has started', () => {
+  it.each([
+    ['run', 'SIGTERM', run],
+    ['run', 'SIGINT', run],
+    ['run', 'SIGHUP', run],
+    ['lock', 'SIGTERM', lock],
+    ['lock', 'SIGINT', lock],
+    ['watch', 'SIGTERM', watch],
+    ['watch --once', 'SIGTERM', watchOnce],
+  ] as const)('ends with rollcall %s after %s', async (_, signal, args) => {
+    const each = start(args);
+    const worker = await workerOf(each);
+    each.signal(signal);
+    await each.exitCode;
+    expect(isRunning(worker)).toBe(false);
+  });
+
+  it('is killed after the grace if it ignores SIGTERM', async () => {
+    const each = start(['lock', 'deaf', '--grace', '300ms'], `trap '' TERM; (${script}) & trap - TERM; wait`);
+    const worker = await workerOf(each);
+    each.signal('SIGTERM');
+    expect(await each.exitCode).toBe(128 + 15);
+    expect(isRunning(worker)).toBe(false);
+    expect(each.stderr).toContain('what /bin/sh has started still runs 300ms after SIGTERM: killing it');
+  });
+
+  it('ends before another process gets a lock that was lost', async () => {
+    const each = start(['lock', 'lost-group', '--ttl', '5s']);
+    const worker = await workerOf(each);
+    const { locks } = await client.listLocks({ prefix: 'lost-group' });
+    await client.revokeLease({ leaseId: locks[0]?.holder.leaseId ?? 0 });
+    expect(await each.exitCode).toBe(6);
+    expect(isRunning(worker)).toBe(false);
+  });
+
+  it('ends if its service has ended by itself', async () => {
+    const each = start(run, 'sleep 1000 & echo "worker $!"; exit 3');
+    const worker = await workerOf(each);
+    expect(await each.exitCode).toBe(3);
+    expect(isRunning(worker)).toBe(false);
+  });
+
+  it.each([
+    ['lock', lock],
+    ['watch --once', watchOnce],
+  ])('goes on, aloud, if the command of rollcall %s has ended by itself', async (_, args) => {
+    const each = start(args, 'sleep 1000 >&- 2>&- & echo "worker $!"');
+    const worker = await workerOf(each);
+    expect(await each.exitCode).toBe(0);
+    expect(isRunning(worker)).toBe(true);
+    expect(each.stderr).toContain('/bin/sh has ended, but not all that it started');
+    process.kill(worker);
+  });
+});
+
+const hasNamespaces = spawnSync('unshare', ['-rpf', '--mount-proc', 'true']).status === 0;
+
+it.skipIf(!hasNamespaces)('rollcall lock leaves no zombies in a container without an init process', async () => {
+  // Until the guard of the lock has been replaced twice.
+  const text = `guard() { ps -eo pid,args | awk '/sleep .* [k]ill/ { print $1 }'; }
+    for i in 1 2; do
+      last=$(guard); until now=$(guard) && [ -n "$now" ] && [ "$now" != "$last" ]; do sleep 0.1; done
+    done
+    sleep 0.1; ps -eo stat= | grep -c Z`;
+  const command = ['lock', 'zombies', '--ttl', '5s', '--', '/bin/sh', '-c', text];
+  const { stdout } = spawnSync('unshare', ['-rpf', '--mount-proc', process.execPath, launcher, ...command], {
+    encoding: 'utf8',
+    env: { ...process.env, ROLLCALL_SERVER: address },
+  });
+  expect(stdout).toBe('0\n');
+});

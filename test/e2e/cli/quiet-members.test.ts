@@ -1,0 +1,37 @@
+// Commands beside a member that is off: its machine drops what comes, without a word.
+import { afterEach, beforeEach, expect, inject, it } from 'vitest';
+import { QuietPort } from '../../kit/doubles/quiet-port.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
+
+/** Far below the two minutes for which the kernel goes on to ask. */
+const endsMsMax = 20_000;
+const [good = ''] = inject('members').split(',');
+let off: QuietPort;
+let command: RollcallProcess | undefined;
+beforeEach(async () => {
+  off = await QuietPort.off();
+});
+afterEach(async () => {
+  await command?.kill();
+  await off.stop();
+});
+
+function start(...args: readonly string[]): RollcallProcess {
+  return (command = new RollcallProcess([...args, '--server', `${off.address},${good}`]));
+}
+
+async function endOf({ exitCode }: RollcallProcess): Promise<number | string> {
+  const late = new Promise<string>((resolve) => setTimeout(resolve, endsMsMax, `still there after ${endsMsMax} ms`));
+  return Promise.race([exitCode, late]);
+}
+
+it.each([[['services']], [['cluster', 'status']]])('%j ends once it has its answer', async (args) => {
+  expect(await endOf(start(...args))).toBe(0);
+});
+
+it('a watch begins, and ends with SIGTERM', async () => {
+  const watch = start('watch', 'quiet-members');
+  await watch.says('instances there');
+  watch.signal('SIGTERM');
+  expect(await endOf(watch)).toBe(0);
+});

@@ -1,0 +1,107 @@
+import { get } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+
+const services = 20;
+const callers = 20;
+/** No restart begins later, so that a slow machine is not overrun. */
+const restartMsMax = 60_000;
+/** Callers use what they have found for up to so long, ms. */
+const thinkMsMax = 200;
+
+/** Answers each call after a moment, and ends when all calls are answered. */
+const program = `
+const { createServer } = require('node:http');
+const server = createServer((_, answer) => setTimeout(() => answer.end('ok'), 20));
+server.listen(process.env.PORT, '127.0.0.1');
+process.once('SIGTERM', () => server.close(() => process.exit(0)));
+`;
+
+const scratch = new Scratch();
+const running: RollcallProcess[] = [];
+let cluster: ProcessCluster;
+
+beforeAll(async () => {
+  cluster = new ProcessCluster({ directory: scratch.path, members: await planMembers(3) });
+  cluster.startAll();
+  await cluster.leader(50_000);
+});
+
+afterAll(async () => {
+  await Promise.all(running.map((each) => each.kill()));
+  await cluster.stop();
+  scratch.remove();
+});
+
+async function start(id: string): Promise<RollcallProcess> {
+  const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
+  const args = ['run', 'web', '--id', id, ...endpoint, '--', process.execPath, '-e', program];
+  const started = new RollcallProcess(args, { ROLLCALL_SERVER: cluster.clientAddresses.join() });
+  running.push(started);
+  // It takes over if the members have not heard the old one leave.
+  await started.says(/(?:registered|took over) web/);
+  return started;
+}
+
+/** One call over a connection of its own, as new callers make it. */
+function call(address: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const request = get({ host: address, port, agent: false, timeout: 10_000 }, (response) => {
+      response.resume().once('end', resolve).once('error', reject);
+    });
+    request.once('timeout', () => request.destroy(new Error('no answer within 10 s')));
+    request.once('error', reject);
+  });
+}
+
+interface Caller {
+  calls: number;
+  readonly failures: string[];
+}
+
+/** Calls the service until the signal: in turn as Resolve says, and as a resolver picks. */
+async function keepCalling(signal: AbortSignal): Promise<Caller> {
+  const caller: Caller = { calls: 0, failures: [] };
+  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  const web = client.resolver('web');
+  await web.ready();
+  while (!signal.aborted) {
+    const isResolved = caller.calls++ % 2 === 0;
+    try {
+      const [resolved] = isResolved ? (await client.resolve('web', { limit: 1 })).endpoints : [];
+      const { address, port } = resolved ?? web.pick();
+      await sleep(Math.random() * thinkMsMax);
+      await call(address, port);
+    } catch (error) {
+      caller.failures.push(`${isResolved ? 'resolved' : 'picked'}: ${String(error)}`);
+    }
+  }
+  client.close();
+  return caller;
+}
+
+it('a rolling restart under rollcall run loses no call', async () => {
+  const ids = Array.from({ length: services }, (_, i) => `web-${i}`);
+  const started = await Promise.all(ids.map(start));
+  const ending = new AbortController();
+  const calling = Array.from({ length: callers }, () => keepCalling(ending.signal));
+  const beganMs = performance.now();
+  let restarts = 0;
+  for (const [i, id] of ids.entries()) {
+    if (performance.now() - beganMs > restartMsMax) break;
+    const old = must(started[i], id);
+    old.signal('SIGTERM');
+    expect(await old.exitCode).toBe(0);
+    await start(id);
+    restarts += 1;
+  }
+  ending.abort();
+  const all = await Promise.all(calling);
+  expect(restarts).toBeGreaterThan(0);
+  expect(all.every(({ calls }) => calls > restarts)).toBe(true);
+  expect(all.flatMap(({ failures }) => failures)).toEqual([]);
+});

@@ -1,0 +1,273 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { writeSettings } from '../../../src/cli/run/run-settings.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { until } from '../../kit/doubles/fake-member.ts';
+import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+
+const scratch = new Scratch();
+const started: RollcallProcess[] = [];
+const address = inject('members');
+const client = new RollcallClient({ servers: address.split(',') });
+let services = 0;
+
+afterEach(async () => {
+  await Promise.all(started.splice(0).map((each) => each.kill()));
+});
+
+afterAll(() => {
+  client.close();
+  scratch.remove();
+});
+
+/** A server that notes the variable GREETING, and cannot work with `bad`. */
+const server = `
+const { appendFileSync, readFileSync } = require('node:fs');
+const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
+note(process.env.GREETING);
+if (process.env.GREETING === 'bad') process.exit(3);
+require('node:http').createServer((_, answer) => answer.end()).listen(process.env.PORT);
+`;
+
+function run(service: string, args: readonly string[], code = server): RollcallProcess {
+  return runCommand(service, args, [process.execPath, '-e', code]);
+}
+
+/** The same below a shell that does not pass signals on. */
+function runScript(service: string, args: readonly string[], code = server): RollcallProcess {
+  return runCommand(service, args, ['/bin/sh', '-c', '"$0" -e "$1"; true', process.execPath, code]);
+}
+
+function runCommand(service: string, args: readonly string[], command: readonly string[]): RollcallProcess {
+  const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}', '--drain-timeout', '100ms'];
+  const environment = { ROLLCALL_SERVER: address, NOTES: scratch.file(service) };
+  const each = new RollcallProcess(['run', service, ...endpoint, ...args, '--', ...command], environment);
+  started.push(each);
+  return each;
+}
+
+async function becomesCallable(service: string): Promise<void> {
+  const watch = client.watch({ service, filter: { callable: true } });
+  for await (const _ of watch) if (watch.instances.size > 0) break;
+}
+
+function newService(): string {
+  return `configured-${(services += 1)}`;
+}
+
+describe('rollcall run --with-config', () => {
+  it('restarts the command after a change, and with the former settings if it does not get ready', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    await client.config.put(`${service}/.schema`, '{}');
+    const each = run(service, ['--with-config', service, '--on-config-change', 'restart']);
+    await each.says('registered');
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => scratch.read(service) === 'one two ', 'the second start', 20_000);
+    await client.config.put(`${service}/greeting`, 'bad');
+    await until(() => scratch.read(service) === 'one two bad two ', 'the return to the last good settings', 20_000);
+    await client.config.put(`${service}/greeting`, 'three');
+    await until(() => scratch.read(service) === 'one two bad two three ', 'the next start', 20_000);
+    await becomesCallable(service);
+    each.signal('SIGTERM');
+    expect(await each.exitCode).toBe(143);
+    expect(each.stderr).toContain('does not get ready with its new settings');
+    expect((await client.discover({ service })).instances).toEqual([]);
+  });
+
+  it('restarts what a script has started, which must leave its port', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const each = runScript(service, ['--with-config', service, '--on-config-change', 'restart']);
+    await each.says('registered');
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => scratch.read(service) === 'one two ', 'the second start', 20_000);
+    await becomesCallable(service);
+    expect(each.stderr).not.toContain('EADDRINUSE');
+  });
+
+  it('signals the server that a script has started, not the script', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const files = ['--config-files', scratch.file(service + '.d'), '--on-config-change', 'SIGHUP'];
+    const each = runScript(
+      service,
+      ['--with-config', service, ...files],
+      `${server} process.on('SIGHUP', () => note('hup'));`,
+    );
+    await each.says('registered');
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => scratch.read(service) === 'undefined hup ', 'the signal', 20_000);
+    expect((await client.discover({ service })).instances).toHaveLength(1);
+  });
+
+  it('sends no signal to a command that does not handle it', async (context) => {
+    if (process.platform !== 'linux') context.skip('other systems do not tell');
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const files = ['--config-files', scratch.file(service + '.d'), '--on-config-change', 'SIGHUP'];
+    const each = run(service, ['--with-config', service, ...files]);
+    await each.says('registered');
+    await client.config.put(`${service}/greeting`, 'two');
+    await each.says('its settings have changed: it handles no SIGHUP');
+    expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
+  });
+
+  it('leaves a command alone that the system would not start with the next settings', async (context) => {
+    const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -s'], { encoding: 'utf8' });
+    if (process.platform !== 'linux' || stdout !== '8192\n') context.skip('needs the usual limits of Linux: 2 MB');
+    const service = newService();
+    const put = async (name: string, count: number): Promise<void> => {
+      const keys = Array.from({ length: count }, (_, i) => `${service}/${name}-${i}`);
+      await client.config.txn({ then: keys.map((key) => ({ put: key, value: 'x'.repeat(100_000) })) });
+    };
+    for (const name of ['a', 'b', 'c']) await put(name, 6);
+    const each = run(service, ['--with-config', service, '--on-config-change', 'restart']);
+    await each.says('registered');
+    await put('d', 6);
+    await each.says(/it keeps its former settings: .+ its variables and arguments are too long together/);
+    expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
+    expect(scratch.read(service)).toBe('undefined ');
+  });
+
+  it('leaves a command alone whose program is not there at the moment', async () => {
+    const service = newService();
+    const program = scratch.file(`${service}.sh`);
+    writeFileSync(program, '#!/bin/sh\necho started; exec sleep 1000', { mode: 0o755 });
+    await client.config.put(`${service}/greeting`, 'one');
+    const args = ['--no-wait', '--with-config', service, '--on-config-change', 'restart'];
+    const each = runCommand(service, args, [program]);
+    await each.says('registered');
+    rmSync(program);
+    await client.config.put(`${service}/greeting`, 'two');
+    await each.says(/it keeps its former settings: .+ cannot be started: not found/);
+    expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
+  });
+
+  it('gives a command that hangs with its new settings those that correct this', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const code = server.replace('process.exit(3)', "process.env.PORT = '0'");
+    const each = run(service, ['--with-config', service, '--on-config-change', 'restart'], code);
+    await each.says('registered');
+    await client.config.put(`${service}/greeting`, 'bad');
+    await until(() => scratch.read(service) === 'one bad ', 'the start that hangs', 20_000);
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => scratch.read(service) === 'one bad two ', 'the next start', 20_000);
+    await becomesCallable(service);
+    expect(each.running).toBe(true);
+  });
+
+  it('keeps an instance down that is not ready after a restart, until its check passes', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const healthy = scratch.file(`${service}.healthy`);
+    writeFileSync(healthy, '');
+    const check = ['--check-command', `test -e '${healthy}'`, '--check-interval', '100ms', '--start-timeout', '4s'];
+    const each = run(service, ['--with-config', service, '--on-config-change', 'restart', ...check]);
+    await each.says('registered');
+    const statuses: (string | undefined)[] = [];
+    const watch = client.watchSet({
+      service,
+      onChange: () => statuses.push([...watch.instances.values()][0]?.status),
+    });
+    await watch.ready();
+    rmSync(healthy);
+    await until(() => statuses.at(-1) === 'down', 'the failing check');
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => scratch.read(service) === 'one two one ', 'the return to the former settings', 30_000);
+    await until(() => statuses.at(-1) === 'down', 'the end of the restart');
+    writeFileSync(healthy, '');
+    await until(() => statuses.at(-1) === 'up', 'a check that passes');
+    watch.close();
+    expect(statuses.slice(statuses.indexOf('down'))).toEqual(['down', 'draining', 'down', 'up']);
+  });
+
+  it('restarts the instances of a service one after the other', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    const args = ['--with-config', service, '--on-config-change', 'restart'];
+    const both = [run(service, args), run(service, args)];
+    await Promise.all(both.map((each) => each.says('registered')));
+    const callable: number[] = [];
+    const watch = client.watchSet({
+      service,
+      onChange: () => callable.push([...watch.instances.values()].filter((instance) => instance.callable).length),
+    });
+    await watch.ready();
+    callable.length = 0;
+    await client.config.put(`${service}/greeting`, 'two');
+    await until(() => callable.length >= 4, 'two stops and two starts', 30_000);
+    expect(callable).toEqual([1, 2, 1, 2]);
+    watch.close();
+    expect(scratch.read(service)).toBe('one one two two ');
+  });
+
+  it('keeps files up to date, and signals the command when all are written', async () => {
+    const service = newService();
+    const directory = scratch.file('settings');
+    await client.config.txn({
+      then: ['greeting', 'db/url', 'old'].map((name) => ({ put: `${service}/${name}`, value: `${name} 1` })),
+    });
+    const code = `${server}
+      const read = (name) => readFileSync(${JSON.stringify(directory)} + '/' + name, 'utf8');
+      note(read('db/url'));
+      process.on('SIGHUP', () => note(read('db/url') + read('greeting')));`;
+    const files = ['--config-files', directory, '--on-config-change', 'SIGHUP'];
+    const each = run(service, ['--with-config', `${service}/`, ...files], code);
+    await each.says('registered');
+    await client.config.txn({
+      then: [
+        { put: `${service}/greeting`, value: 'hello' },
+        { put: `${service}/db/url`, value: 'moved, ' },
+        { delete: `${service}/old` },
+      ],
+    });
+    await until(() => scratch.read(service) === 'undefined db/url 1 moved, hello ', 'the signal', 20_000);
+    expect([existsSync(`${directory}/old`), each.running]).toEqual([false, true]);
+  });
+
+  it('gives the command the next value of a key if a release reaches its instance', async () => {
+    const service = newService();
+    await client.config.put(`${service}/greeting`, 'one');
+    await client.config.put(`${service}/greeting/.next`, 'two', { flags: 76 });
+    const each = run(service, ['--id', 'web-1', '--with-config', service, '--on-config-change', 'restart']);
+    await each.says('registered');
+    await client.config.put(`${service}/greeting/.next`, 'two', { flags: 77 });
+    await until(() => scratch.read(service) === 'one two ', 'the next value', 20_000);
+    await client.config.delete(`${service}/greeting/.next`);
+    await until(() => scratch.read(service) === 'one two one ', 'the present value', 20_000);
+    expect(each.running).toBe(true);
+  });
+
+  it('removes files of keys that were deleted while no command ran', () => {
+    const directory = scratch.file('kept');
+    const settings = (...names: readonly string[]) => new Map(names.map((name) => [name, Buffer.from(name)]));
+    writeSettings(directory, settings('a', 'db/url', 'x/y/z'));
+    writeFileSync(`${directory}/own`, '');
+    writeSettings(directory, settings('db', 'x/w'));
+    const files = readdirSync(directory, { recursive: true }).map(String).sort();
+    expect(files).toEqual(['.rollcall-files.json', 'db', 'own', 'x', 'x/w']);
+  });
+
+  it.each([
+    [
+      'two keys that are one variable',
+      { 'a-b': '1', 'a/b': '1' },
+      [],
+      /error: the key a\/b and a-b would both be \$A_B/,
+    ],
+    ['a key that run sets itself', { port: '1' }, [], /error: the key port would replace \$PORT/],
+    ['a key outside the directory', { '../x': '1' }, ['--config-files', 'x'], /error: the key \.\.\/x is no name/],
+  ])('does not start the command with %s', async (_, values, args, told) => {
+    const service = newService();
+    await client.config.txn({
+      then: Object.entries(values).map(([name, value]) => ({ put: `${service}/${name}`, value })),
+    });
+    const each = run(service, ['--with-config', service, ...args]);
+    expect(await each.exitCode).toBe(exitCodes.usage);
+    expect([each.stderr, scratch.read(service)]).toEqual([expect.stringMatching(told), '']);
+  });
+});

@@ -1,0 +1,249 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { PassThrough } from 'node:stream';
+import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { runCli } from '../../../src/cli/program.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Captured, cli, cliWith, testIo } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+const backup = scratch.file('cluster.rollcall');
+/** Other tests use the same cluster at the same time. */
+const namespace = 'snapshots';
+let client: RollcallClient;
+
+const snapshot = (...args: readonly string[]) => cli('snapshot', ...args);
+const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
+const persistent = { persistent: true } as const;
+const check = { kind: 'ttl', intervalMs: 3_600_000 } as const;
+const more = { check, moreChecks: [check], consul: '{"Tags":null}' };
+
+async function told(...args: readonly string[]): Promise<string> {
+  const { exitCode, stderr, stdout } = await snapshot(...args);
+  expect([args.join(' '), exitCode, stderr]).toEqual([args.join(' '), exitCodes.ok, stderr]);
+  return stdout + stderr;
+}
+
+/** The two lines of a failure. */
+async function refused(exitCode: number, ...args: readonly string[]): Promise<string> {
+  const ended = await snapshot(...args);
+  expect([ended.exitCode, ended.stdout]).toEqual([exitCode, '']);
+  expect(ended.stderr).toMatch(/^error: .+\nnext: .+\n$/);
+  return ended.stderr;
+}
+
+beforeAll(async () => {
+  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
+  client = new RollcallClient({ servers: inject('members') });
+  for (const id of ['a', 'b', 'c']) {
+    const instance = { namespace, service: 'db', id, endpoints: [endpoint], metadata: { role: id }, ...more };
+    await client.register({ instance, lifetime: persistent });
+  }
+  const instance = { namespace, service: 'web', id: 'w', endpoints: [endpoint] };
+  await client.register({ instance, lifetime: { ttlMs: 600_000 } });
+  for (const key of ['web/a', 'web/b', 'db/a']) await client.config.put(key, `old ${key}`, { namespace });
+  await client.config.put('web/secret', 'hunter2', { namespace, secret: true });
+  await told('save', backup);
+});
+
+afterAll(() => {
+  client.close();
+  vi.unstubAllEnvs();
+  scratch.remove();
+});
+
+describe('rollcall snapshot save', () => {
+  it('writes a file for the user alone, and leaves no other', () => {
+    expect(statSync(backup).mode & 0o777).toBe(0o600);
+    expect(readdirSync(scratch.path).filter((name) => name.includes('.part'))).toEqual([]);
+  });
+
+  it('replaces a file only with --force, and nothing that is no file', async () => {
+    const file = scratch.file('other');
+    writeFileSync(file, 'precious');
+    expect(await refused(exitCodes.usage, 'save', file)).toMatch(/other exists\nnext: .*--force/);
+    expect(readFileSync(file, 'utf8')).toBe('precious');
+    expect(await told('save', file, '--force')).toMatch(/^saved .+ to .+other: revision \d+ of cluster [0-9a-f]+\n$/);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    mkdirSync(scratch.file('folder'));
+    expect(await refused(exitCodes.usage, 'save', scratch.file('folder'), '--force')).toContain('folder is not a file');
+    symlinkSync('/dev/null', scratch.file('null'));
+    expect(await refused(exitCodes.usage, 'save', scratch.file('null'), '--force')).toContain('null is not a file');
+    expect(await refused(exitCodes.usage, 'save', scratch.file('absent/x'))).toContain('does not exist');
+  });
+
+  it('leaves nothing if no member answers or Ctrl-C ends it', async () => {
+    const file = scratch.file('none');
+    await refused(exitCodes.unavailable, '--server', '127.0.0.1:1', 'save', file);
+    const signal = AbortSignal.abort();
+    expect(await runCli(['snapshot', 'save', file], testIo({ signal }))).toBe(exitCodes.other);
+    expect(readdirSync(scratch.path).filter((name) => name.startsWith('none'))).toEqual([]);
+  });
+
+  it('writes to standard output, but not to a terminal', async () => {
+    const stdout = new PassThrough({ highWaterMark: 2 ** 26 });
+    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout }))).toBe(exitCodes.ok);
+    const file = scratch.file('piped');
+    writeFileSync(file, stdout.read() as Buffer);
+    expect(await told('verify', file)).toContain('piped is whole: revision');
+    const terminal = Object.assign(new Captured(), { isTTY: true });
+    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout: terminal }))).toBe(exitCodes.usage);
+    expect(terminal.text).toBe('');
+  });
+
+  it('says on a terminal how far it is, and removes that line', async () => {
+    const stderr = Object.assign(new Captured(), { isTTY: true });
+    expect(await runCli(['snapshot', 'save', scratch.file('shown')], testIo({ stderr }))).toBe(exitCodes.ok);
+    const [, ...shown] = stderr.text.split('\r\u001b[K');
+    expect(shown.pop()).toMatch(/^saved /);
+    expect(shown.join('\n')).toMatch(/^[\d.]+ [KM]?i?B(?: of about [\d.]+ [KM]?i?B)?$/m);
+  });
+});
+
+describe('rollcall snapshot inspect and verify', () => {
+  it('show where a backup comes from and what it has, without a member', async () => {
+    const { clusterId } = await client.status();
+    const text = await told('--server', '127.0.0.1:1', 'inspect', backup);
+    expect(text).toMatch(new RegExp(`^cluster +${clusterId}$`, 'm'));
+    expect(text).toMatch(/^instances +\d+, of which \d+ are persistent$/m);
+    const { counts } = JSON.parse(await told('inspect', backup, '--json')) as { counts: Record<string, number> };
+    expect(counts['persistentInstances']).toBeGreaterThanOrEqual(3);
+    expect(counts['instances']).toBeGreaterThan(counts['persistentInstances'] ?? 0);
+    expect(counts['keys']).toBeGreaterThanOrEqual(4);
+    expect(counts['services']).toBeGreaterThanOrEqual(2);
+  });
+
+  it('name what is wrong with a file, and where', async () => {
+    const good = readFileSync(backup);
+    const verify = async (bytes: Uint8Array): Promise<string> => {
+      writeFileSync(scratch.file('bad'), bytes);
+      return refused(exitCodes.usage, 'verify', scratch.file('bad'));
+    };
+    expect(await verify(good.subarray(0, -1))).toMatch(/bad, byte \d+: ends after \d+ records .+\nnext: copy the file/);
+    expect(await verify(good.subarray(0, 5))).toContain('byte 5: ends within its head');
+    expect(await verify(Buffer.alloc(0))).toContain('byte 0: ends within its head');
+    expect(await verify(Buffer.from('services: []\n'))).toMatch(
+      /byte 0: is not a backup of Rollcall\nnext: name a file/,
+    );
+    expect(await verify(Buffer.concat([good, Buffer.from('x')]))).toContain('goes on after its trailer');
+    for (const at of [12, Math.floor(good.length / 2), good.length - 10]) {
+      const flipped = Buffer.from(good);
+      flipped[at] = (flipped[at] ?? 0) ^ 1;
+      expect(await verify(flipped)).toMatch(/bad, byte \d+: /);
+    }
+    expect(await refused(exitCodes.usage, 'verify', scratch.file('gone'))).toContain('gone does not exist');
+    expect(await refused(exitCodes.usage, 'inspect', scratch.path)).toContain('is a directory');
+  });
+
+  it('read standard input', async () => {
+    const text = scratch.file('text');
+    writeFileSync(text, 'text');
+    const { exitCode, stderr } = await cliWith('text', 'snapshot', 'verify', '-');
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('standard input, byte 0: is not')]);
+  });
+});
+
+describe('rollcall snapshot restore', () => {
+  it('wants to know where to, before it reads anything', async () => {
+    expect(await refused(exitCodes.usage, 'restore', scratch.file('gone'))).toMatch(/next: choose --into-running/);
+    expect(await refused(exitCodes.usage, 'restore', '-', '--into-running')).toContain('save it to a file first');
+    const gone = ['restore', scratch.file('gone')];
+    expect(await refused(exitCodes.usage, ...gone, '--config', 'a.yaml', '--keys', 'web/')).toContain(
+      '--keys has no effect with --config',
+    );
+    expect(await refused(exitCodes.usage, ...gone, '--into-running', '--revoke-tokens')).toContain(
+      '--revoke-tokens has no effect with --into-running',
+    );
+  });
+
+  it('says what it would do, and does it: missing and changed records come back, all others stay', async () => {
+    const restore = ['--namespace', namespace, 'snapshot', 'restore', backup, '--into-running'];
+    expect((await cli(...restore)).stderr).toBe('0 added, 0 changed, 7 unchanged\n');
+    await client.config.delete('web/a', { namespace });
+    await client.config.put('web/b', 'new', { namespace });
+    await client.config.put('web/c', 'later', { namespace });
+    await client.deregister({ namespace, service: 'db', id: 'a' });
+    const changed = { namespace, service: 'db', id: 'b', endpoints: [{ ...endpoint, port: 81 }] };
+    await client.register({ instance: changed, lifetime: persistent });
+    const running = { ...changed, id: 'c' };
+    const { leaseId } = await client.register({ instance: running, lifetime: { ttlMs: 600_000 } });
+    const lines = [
+      `+ instance ${namespace}/db/a`,
+      `~ instance ${namespace}/db/b`,
+      `! instance ${namespace}/db/c  left: a running process has registered it`,
+      `+ key ${namespace}/web/a`,
+      `~ key ${namespace}/web/b`,
+    ];
+    const kept = '1 instance left to the processes that have registered them\n';
+    const wouldDo = await cli(...restore, '--dry-run');
+    expect(wouldDo.stdout.trimEnd().split('\n')).toEqual(lines);
+    expect(wouldDo.stderr).toBe(`2 would be added, 2 would be changed, 2 unchanged\n${kept}`);
+    expect((await client.config.get('web/a', { namespace })).entry).toBeUndefined();
+    const done = await cli(...restore);
+    expect([done.exitCode, done.stdout]).toEqual([exitCodes.ok, wouldDo.stdout]);
+    expect(done.stderr).toBe(`2 added, 2 changed, 2 unchanged\n${kept}`);
+    const { entries } = await client.config.list({ namespace });
+    expect(entries.map(({ key, secret, text }) => [key, text, secret])).toEqual([
+      ['db/a', 'old db/a', false],
+      ['web/a', 'old web/a', false],
+      ['web/b', 'old web/b', false],
+      ['web/c', 'later', false],
+      ['web/secret', 'hunter2', true],
+    ]);
+    expect(entries[1]?.reason).toMatch(/^restored from the backup of revision \d+$/);
+    const { instances } = await client.discover({ namespace, service: 'db' });
+    expect(instances[0]).toMatchObject(more);
+    expect(instances.map(({ endpoints, id, leaseId: lease }) => [id, endpoints[0]?.port, lease])).toEqual([
+      ['a', 80, 0],
+      ['b', 80, 0],
+      ['c', 81, leaseId],
+    ]);
+  });
+
+  it('restores only what is asked for', async () => {
+    const of = async (...flags: readonly string[]): Promise<string> =>
+      (await cli('--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--dry-run', ...flags))
+        .stderr;
+    expect(await of('--keys', 'web/')).toBe('0 would be added, 0 would be changed, 3 unchanged\n');
+    expect(await of('--services', 'd')).toMatch(/^0 would be added, 0 would be changed, 2 unchanged\n/);
+    expect(await of('--services', 'web', '--keys', 'db/')).toBe('0 would be added, 0 would be changed, 1 unchanged\n');
+  });
+
+  it('restores the others if the cluster refuses one, and says why', async () => {
+    for (const id of ['a', 'b']) await client.deregister({ namespace, service: 'db', id });
+    // A process takes an id just after the command has seen that it is free.
+    const taken = { namespace, service: 'db', id: 'b', endpoints: [endpoint] };
+    const asking = vi.spyOn(RollcallClient.prototype, 'discover');
+    asking.mockImplementationOnce(async function (this: RollcallClient, asked) {
+      // The second call is the real one.
+      const found = await this.discover(asked);
+      await client.register({ instance: taken, lifetime: { ttlMs: 600_000 } });
+      return found;
+    });
+    const args = ['--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--services', 'db'];
+    const { exitCode, stderr, stdout } = await cli(...args);
+    expect([exitCode, stdout]).toEqual([
+      exitCodes.conflict,
+      expect.stringMatching(
+        /^\+ instance snapshots\/db\/a\n! instance snapshots\/db\/b {2}refused: .*\n! .*db\/c {2}left/,
+      ),
+    ]);
+    expect(stderr).toContain('1 added, 0 changed, 0 unchanged\n');
+    expect(stderr).toContain('error: the cluster refused 1 record\nnext: ');
+    const { instances } = await client.discover({ namespace, service: 'db' });
+    expect(instances.map(({ id, leaseId }) => [id, leaseId === 0])).toEqual([
+      ['a', true],
+      ['b', false],
+      ['c', false],
+    ]);
+  });
+
+  it('writes nothing from a damaged backup', async () => {
+    const bytes = readFileSync(backup);
+    writeFileSync(scratch.file('cut'), bytes.subarray(0, -1));
+    await client.config.delete('web/a', { namespace });
+    await refused(exitCodes.usage, 'restore', scratch.file('cut'), '--into-running');
+    expect((await client.config.get('web/a', { namespace })).entry).toBeUndefined();
+  });
+});

@@ -1,0 +1,27 @@
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { forgetLogin, readLogin, storeLogin } from '../../../src/cli/access/stored-login.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+
+it('a user without a home is told what to set, and can then log in', () => {
+  const scratch = new Scratch();
+  const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
+    throw new Error('uv_os_homedir returned ENOENT');
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    homedir.mockRestore();
+    syncBuiltinESMExports();
+    scratch.remove();
+  });
+  const login = { servers: ['127.0.0.1:7400'] };
+  const refusal = expect.objectContaining({ hint: 'set HOME or XDG_CONFIG_HOME' });
+  expect(readLogin({})).toBeUndefined();
+  expect(() => storeLogin({}, 'token', login)).toThrow(refusal);
+  expect(() => forgetLogin({})).toThrow(refusal);
+
+  const environment = { XDG_CONFIG_HOME: scratch.path };
+  storeLogin(environment, 'token', login);
+  expect(readLogin(environment)).toMatchObject(login);
+});

@@ -1,0 +1,239 @@
+// `sync`, `import` and `export` between two real members, one of which stands for Consul.
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { parse } from 'yaml';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { Link, linkTimes } from '../../../src/sync/link.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { freePorts } from '../../kit/processes/free-ports.ts';
+import { readText } from '../../kit/project/project.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { registry } from '../../kit/support/sync/helpers.ts';
+import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+const patiently = { timeout: 30_000 };
+const members: RollcallProcess[] = [];
+let client: RollcallClient;
+let server: string;
+let ownUrl: string;
+let url: string;
+
+async function startMember(): Promise<{ readonly address: string; readonly url: string }> {
+  const { address, process: dev } = await startDev();
+  members.push(dev);
+  return { address, url: `http://${(JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string }).web}` };
+}
+
+const rollcall = (...args: readonly string[]) => cli('--server', server, ...args);
+
+async function consul(path: string, body: object): Promise<void> {
+  expect((await fetch(`${url}/v1/catalog/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status).toBe(200);
+}
+
+const addThere = (Service: string, ID: string, Port: number): Promise<void> =>
+  consul('register', { Node: 'n1', Address: '10.0.0.1', Service: { Service, ID, Port, Tags: ['t'] } });
+
+async function addHere(service: string, id: string, port: number, more = {}): Promise<void> {
+  const endpoints = [{ protocol: 'http', address: '10.0.0.2', port }];
+  await client.register({ instance: { service, id, endpoints, ...more }, lifetime: { persistent: true } });
+}
+
+/** What the clients of Consul call. */
+async function calledThere(service: string): Promise<readonly string[]> {
+  const entries = (await (await fetch(`${url}/v1/health/service/${service}?passing`)).json()) as {
+    Service: { ID: string };
+  }[];
+  return entries.map(({ Service }) => Service.ID).sort();
+}
+
+async function calledHere(service: string): Promise<readonly string[]> {
+  return (await client.resolve(service)).endpoints.map(({ id }) => id).sort();
+}
+
+function configFile(name: string, services: string, more = ''): string {
+  const file = scratch.file(`${name}.yaml`);
+  writeFileSync(
+    file,
+    `${more}\nregistries: {${name}: {kind: consul, url: "${url}", import: [${services}], export: [${services}]}}`,
+  );
+  return file;
+}
+
+async function startSync(file: string, says = '"works for this registry"'): Promise<RollcallProcess> {
+  const sync = new RollcallProcess(['--server', server, 'sync', '--config', file]);
+  onTestFinished(() => sync.kill());
+  await sync.says(says);
+  return sync;
+}
+
+async function stop(sync: RollcallProcess): Promise<void> {
+  sync.signal('SIGTERM');
+  await expect.poll(() => sync.process.exitCode, patiently).toBe(0);
+}
+
+beforeAll(async () => {
+  [{ address: server, url: ownUrl }, { url }] = await Promise.all([startMember(), startMember()]);
+  client = new RollcallClient({ servers: server });
+});
+
+afterAll(async () => {
+  client.close();
+  await Promise.all(members.map((member) => member.kill()));
+  scratch.remove();
+});
+
+describe('rollcall sync', () => {
+  it('copies both ways without an echo, shows it, and goes on in a second process', async () => {
+    const [port] = await freePorts(1);
+    await addThere('web', 'old', 1);
+    await addThere('web', 'portless', 0);
+    await addHere('web', 'new', 2);
+    const first = await startSync(configFile('both', 'web', `metrics: 127.0.0.1:${port}`));
+    await expect.poll(() => calledHere('web'), patiently).toEqual(['new', 'old@both']);
+    await expect.poll(() => calledThere('web'), patiently).toEqual(['old', 'portless', 'web:new@rollcall']);
+    const file = configFile('both', 'web');
+    const second = await startSync(file, 'waits until');
+    const status = async (): Promise<string> => (await rollcall('sync', 'status', 'both')).stdout;
+    await expect
+      .poll(status, patiently)
+      .toMatch(/1 more waits.*from both: 1 instance .*, current.*web\/portless: it has no port.*to both: 1 instance/s);
+    const { stdout } = await rollcall('sync', 'status', '--output', 'json');
+    expect(jsonDocuments['rollcall.sync-status.v1'].parse(JSON.parse(stdout)).syncs).toMatchObject([{ standby: 1 }]);
+    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+    expect(metrics).toContain('rollcall_sync_writes_total{registry="both",direction="export"} 1\n');
+    const names = (text: string): Set<string> => new Set(text.match(/rollcall_sync_\w+/g));
+    expect(names(readText('docs/sync.md'))).toEqual(names(metrics));
+    expect((await rollcall('explain', 'web')).stdout).toMatch(/old@both +yes .* a copy of web\/old in both, node n1/);
+    const { instances: before } = await client.discover({ service: 'web' });
+
+    await stop(first);
+    await second.says('"works for this registry"');
+    await addHere('web', 'later', 3);
+    await expect.poll(() => calledThere('web'), patiently).toContain('web:later@rollcall');
+    // Once every watcher has acknowledged a drain, the other side knows it too.
+    expect(await rollcall('drain', 'web', '--id', 'new', '--wait', '30s')).toMatchObject({ exitCode: 0 });
+    expect(await calledThere('web')).not.toContain('web:new@rollcall');
+    expect((await client.discover({ service: 'web', filter: { ids: ['old@both'] } })).instances).toEqual([before[1]]);
+    expect((await rollcall('drain', 'web', '--id', 'old@both')).stderr).toContain('such as web/old in both, node n1');
+    expect((await rollcall('deregister', 'web', '--id', 'old@both')).stderr).toContain(
+      'remove the original: web/old in both',
+    );
+
+    expect(await rollcall('sync', 'remove', 'both', '--config', file)).toMatchObject({ exitCode: 6 });
+    await stop(second);
+    expect(await rollcall('sync', 'status')).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining('no process'),
+    });
+    expect((await rollcall('sync', 'remove', 'both', '--config', file)).stdout).toContain('removed 2 copies to both');
+    expect(await calledThere('web')).toEqual(['old', 'portless']);
+    expect(await rollcall('sync', 'status')).toMatchObject({ exitCode: 0, stdout: '' });
+  });
+
+  it('leaves a real registration alone that has the id of a copy, and changes a copy in its place', async () => {
+    await addThere('db', 'a', 1);
+    await addThere('db', 'b', 2);
+    await addHere('db', 'a@ids', 9);
+    await startSync(configFile('ids', 'db'), 'another instance has its id');
+    const find = async () => (await client.discover({ service: 'db' })).instances;
+    const [real, copy] = await find();
+    expect([real?.endpoints[0]?.port, copy?.id]).toEqual([9, 'b@ids']);
+    await addThere('db', 'b', 3);
+    await expect
+      .poll(find, patiently)
+      .toMatchObject([real, { incarnation: copy?.incarnation, endpoints: [{ port: 3 }] }]);
+  });
+
+  it('renews the lease of its copies for 72 hours after the last answer of the source', async () => {
+    const [clock, end] = [new ManualClock(), new AbortController()];
+    const { leaseId } = await client.grantLease({ ttlMs: 86_400_000 });
+    const instance = { service: 'kept', endpoints: [{ port: 1 }], metadata: { 'rollcall-sync': 'dead' } };
+    await client.register({ instance, lifetime: { leaseId } });
+    const status = { kind: 'consul', directions: [{ direction: 'import', currentMs: clock.wallMs() }] };
+    await client.config.put('dead', JSON.stringify(status), { namespace: 'rollcall-sync' });
+    const [renew, put] = [vi.spyOn(client, 'renewLease'), vi.spyOn(client.config, 'put')];
+    const config = registry({ url: `http://${await deadAddress()}` }, 'dead');
+    const logger = { info: () => undefined, warn: () => undefined };
+    const running = new Link({ config, client, clock, logger, takesOver: false, onChanged: () => undefined }).run(
+      end.signal,
+    );
+    const renewalsAfter = async (ms: number): Promise<number> => {
+      clock.advance(ms);
+      // A look that has begun before may write once more.
+      const written = put.mock.calls.length + 2;
+      await expect
+        .poll(() => (clock.advance(linkTimes.statusMs), put.mock.calls.length), patiently)
+        .toBeGreaterThan(written);
+      return renew.mock.calls.splice(0).filter(([asked]) => asked.leaseId === leaseId).length;
+    };
+    expect(await renewalsAfter(0)).toBeGreaterThan(0);
+    expect(await renewalsAfter(linkTimes.silentMsMax / 2)).toBeGreaterThan(0);
+    await renewalsAfter(linkTimes.silentMsMax / 2);
+    expect(await renewalsAfter(linkTimes.renewMs)).toBe(0);
+    end.abort();
+    await running;
+  });
+});
+
+describe('rollcall import and export', () => {
+  it('say what they would do, do it once, and remove only with --prune', async () => {
+    await addThere('Cart_API', 'a', 1);
+    await addThere('Cart_API', 'b', 2);
+    const args = ['import', `--from=consul=${url}`, '--service', 'cart*'];
+    const planned = new RollcallProcess(['--server', server, ...args, '--dry-run']);
+    await planned.says('+ cart_api/a@consul\n+ cart_api/b@consul\nwould copy 2 instances from consul; 0 unchanged');
+    expect(await calledHere('cart_api')).toEqual([]);
+    await rollcall(...args);
+    expect((await client.discover({ service: 'cart_api' })).instances).toMatchObject([{ leaseId: 0, tags: ['t'] }, {}]);
+    await consul('deregister', { Node: 'n1', ServiceID: 'b' });
+    expect((await rollcall(...args)).stdout).toContain('1 unchanged, 0 left out; --prune removes 1 earlier copy');
+    await rollcall('import', '--from', `consul=${url}`, '--service', 'other', '--prune');
+    expect(await calledHere('cart_api')).toEqual(['a@consul', 'b@consul']);
+    await rollcall(...args, '--prune');
+    expect(await calledHere('cart_api')).toEqual(['a@consul']);
+  });
+
+  it('touch the copies of another cluster only with --take-over', async () => {
+    await addHere('pay', 'a', 1);
+    const args = ['export', '--to', `consul=${url}`, '--name', 'prod', '--service', 'pay', '--prune'];
+    await rollcall(...args);
+    const staging = ['--server', (await startMember()).address, ...args];
+    expect(await cli(...staging)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('--take-over') });
+    expect(await calledThere('pay')).toEqual(['pay:a@rollcall']);
+    await cli(...staging, '--take-over');
+    expect(await calledThere('pay')).toEqual([]);
+  });
+
+  it('refuse the own cluster, and name the option that is wrong', async () => {
+    const errorOf = async (...args: readonly string[]): Promise<string> => (await rollcall(...args)).stderr;
+    expect(await errorOf('import', '--from', `consul=${ownUrl}`)).toContain('is this cluster of Rollcall itself');
+    expect(await errorOf('import')).toContain('--from is missing');
+    expect(await errorOf('export', '--to', `eureka=${url}`)).toMatch(
+      /--to .* Rollcall writes to consul and kubernetes/,
+    );
+    expect(await errorOf('export', '--to', `consul=${url}`, '--service', '*a')).toContain('--service is "*a"');
+    expect(await errorOf('import', '--from', `consul=${url}`, '--name', 'A')).toContain('--name is no name');
+  });
+
+  it('print what can be called as a ServiceEntry, and nothing for an empty service', async () => {
+    await addHere('mesh_api', 'a', 1, { version: 'on', region: 'eu', zone: 'a', weight: 90 });
+    await addHere('mesh_api', 'b', 2, { status: 'draining' });
+    const { stdout } = await rollcall('export', 'istio', 'mesh_api');
+    expect(parse(stdout, { version: '1.1' })).toMatchObject({
+      kind: 'ServiceEntry',
+      metadata: { name: 'mesh-api' },
+      spec: {
+        hosts: ['mesh-api.rollcall'],
+        resolution: 'STATIC',
+        ports: [{ number: 80, name: 'http', protocol: 'HTTP' }],
+        endpoints: [
+          { address: '10.0.0.2', ports: { http: 1 }, weight: 90, locality: 'eu/a', labels: { version: 'on' } },
+        ],
+      },
+    });
+    expect(await rollcall('export', 'istio', 'none')).toMatchObject({ exitCode: 3, stdout: '' });
+  });
+});

@@ -1,0 +1,64 @@
+// Does what the pages for developers say, and compares what the commands print. It runs what is in dist/.
+import { expect, it } from 'vitest';
+import { readText } from '../../kit/project/project.ts';
+import { blocksOf, blockStarting, commandsOf } from '../../kit/support/docs/page-blocks.ts';
+import { Reader } from '../../kit/support/docs/reader.ts';
+import { followPages } from './follow-pages.ts';
+import { isInstalled } from '../../kit/support/docs/terminal.ts';
+
+// The slowest come first. port-pages.test.ts and spring-pages.test.ts have those that need other ports of a member.
+const pages = [
+  'docs/find-and-call.md',
+  'docs/register.md',
+  'docs/gateway.md',
+  'docs/settings.md',
+  'docs/routes.md',
+  'docs/health-checks.md',
+  'docs/why-did-my-call-fail.md',
+  'docs/locks.md',
+  'docs/testing.md',
+  'docs/tracing.md',
+  'docs/xds.md',
+  ...['mesh', 'go', 'java', 'javascript', 'python', 'typescript', 'tracing'].map(
+    (name) => `examples/${name}/README.md`,
+  ),
+];
+
+followPages(pages, {
+  'go generate': 'needs Go; test/release/examples/go.test.ts builds and runs the example',
+  'mvn -q package': 'needs Maven; test/release/examples/java.test.ts builds and runs the example',
+  'python3 -m venv': 'installs packages; test/release/examples/python.test.ts runs the example',
+  'npm ci': 'installs packages; test/release/examples/{javascript,typescript}.test.ts run the examples',
+  'otelcol ': 'needs a collector; test/release/examples/tracing.test.ts runs the example with its own',
+  'shop: GET': 'is shown by Zipkin; test/release/examples/tracing.test.ts expects these spans',
+  'npm install @grpc/grpc-js ': 'installs packages',
+  'node caller.js': 'needs those packages; test/release/examples/mesh.test.ts runs it',
+});
+
+it.concurrent('jq finds in the JSON what the reference asks for', async (context) => {
+  if (!isInstalled('jq')) context.skip('needs jq');
+  const [discover = '', watch = '', ...further] = commandsOf(
+    blockStarting('docs/reference/json.md', 'rollcall discover'),
+  );
+  expect(further).toEqual([]);
+  const reader = await Reader.of('');
+  context.onTestFinished(() => reader.leave());
+  for (const command of [
+    'rollcall dev',
+    'rollcall register web --id one --persistent --endpoint main=http://127.0.0.1:1',
+  ])
+    await reader.type({ command, output: undefined });
+  await reader.type({ command: discover, output: ['127.0.0.1:1'] });
+  // As on a terminal, where jq holds nothing back.
+  await reader.type({ command: `${watch} --unbuffered`, output: ['{..."id":"one"...}', '^C'] });
+});
+
+it('the TypeScript of the pages compiles', async () => {
+  const programs = pages.flatMap((path) => blocksOf(readText(path)).filter(({ language }) => language === 'ts'));
+  const reader = await Reader.of('');
+  try {
+    expect(reader.compile(programs.map(({ text }) => text))).toBe('');
+  } finally {
+    await reader.leave();
+  }
+});

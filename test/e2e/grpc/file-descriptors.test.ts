@@ -1,0 +1,110 @@
+// Tools such as grpcurl link what reflection gives them, and refuse what protoc would not have made.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import descriptor from 'protobufjs/ext/descriptor.js';
+import { describe, expect, it } from 'vitest';
+import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
+import { root } from '../../kit/project/project.ts';
+
+type File = descriptor.IFileDescriptorProto;
+type Message = descriptor.IDescriptorProto;
+
+const files = fileDescriptors().map((bytes) => descriptor.FileDescriptorProto.decode(bytes) as unknown as File);
+
+/** Full names of all messages and enums, each with the file that has it. */
+function definedIn(): Map<string, string> {
+  const defined = new Map<string, string>();
+  for (const { name = '', package: packageName = '', messageType = [], enumType = [] } of files) {
+    const add = (scope: string, message: Message): void => {
+      defined.set(`${scope}.${message.name}`, name);
+      for (const nested of message.nestedType ?? []) add(`${scope}.${message.name}`, nested);
+    };
+    for (const message of messageType) add(`.${packageName}`, message);
+    for (const { name: enumName } of enumType) defined.set(`.${packageName}.${enumName}`, name);
+  }
+  return defined;
+}
+
+/** What protoc makes of a public file of `proto/`. */
+function compiled(name: string): File {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-protoc-'));
+  try {
+    const out = join(directory, 'set');
+    const run = spawnSync('protoc', ['-I', join(root, 'proto'), `--descriptor_set_out=${out}`, name]);
+    expect([run.status, String(run.stderr)]).toEqual([0, '']);
+    const { file } = descriptor.FileDescriptorSet.decode(readFileSync(out)) as unknown as { readonly file: File[] };
+    return file[0] ?? {};
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** What a tool links a message by: its fields, and the same of those within it. */
+function shapeOf({ name, field = [], nestedType = [], options }: Message): unknown {
+  const fields = field.map((one) => [one.name, one.number, one.label, one.type, one.typeName ?? '']);
+  return { name, isEntry: options?.mapEntry ?? false, fields, nested: nestedType.map(shapeOf) };
+}
+
+describe('the files that reflection gives', () => {
+  it('are the public ones, by their names', () => {
+    expect(files.map(({ name }) => name)).toEqual(
+      expect.arrayContaining(['rollcall/v1/cluster.proto', 'rollcall/v1/instance.proto', 'rollcall/v1/registry.proto']),
+    );
+  });
+
+  it('have the messages that errors carry, so that tools can show them', () => {
+    expect([...definedIn()]).toEqual(
+      expect.arrayContaining([
+        ['.google.rpc.ErrorInfo', 'google/rpc/error_details.proto'],
+        ['.google.rpc.BadRequest', 'google/rpc/error_details.proto'],
+        ['.google.protobuf.Duration', 'google/protobuf/duration.proto'],
+      ]),
+    );
+  });
+
+  it('name each type in full, of their own or of a file that they import', () => {
+    const defined = definedIn();
+    const lost: string[] = [];
+    let seen = 0;
+    for (const { name: file = '', dependency, messageType = [], service = [] } of files) {
+      const known = [file, ...((dependency ?? []) as string[])];
+      const fields = messageType.flatMap((message) => message.field ?? []);
+      const methods = service.flatMap(({ method = [] }) => method.flatMap((one) => [one.inputType, one.outputType]));
+      for (const type of [...fields.map(({ typeName }) => typeName), ...methods]) {
+        if (type === undefined || type === '') continue;
+        seen += 1;
+        if (!known.includes(defined.get(type) ?? '')) lost.push(`${file}: ${type}`);
+      }
+    }
+    expect(lost).toEqual([]);
+    expect(seen).toBeGreaterThan(80);
+  });
+
+  it('name the entries of a map after its field, as protobuf requires', () => {
+    const spec = files.flatMap(({ messageType = [] }) => messageType).find(({ name }) => name === 'InstanceSpec');
+    expect(spec?.nestedType?.map(({ name, options }) => [name, options?.mapEntry])).toEqual([['MetadataEntry', true]]);
+    expect(spec?.field?.find(({ name }) => name === 'metadata')).toMatchObject({
+      label: 3,
+      type: 11,
+      typeName: '.rollcall.v1.InstanceSpec.MetadataEntry',
+    });
+  });
+
+  it('have the messages, enums and methods that protoc gives them', (context) => {
+    if (spawnSync('protoc', ['--version']).status !== 0) context.skip('needs protoc');
+    const shapesOf = ({ messageType = [], enumType = [], service = [] }: File): unknown => ({
+      messages: messageType.map(shapeOf),
+      enums: enumType.map(({ name, value = [] }) => [name, value.map((one) => [one.name, one.number])]),
+      services: service.map(({ name, method = [] }) => [
+        name,
+        method.map((one) => [one.name, one.inputType, one.outputType, one.clientStreaming, one.serverStreaming]),
+      ]),
+    });
+    for (const name of ['instance', 'registry', 'cluster', 'access'].map((file) => `rollcall/v1/${file}.proto`)) {
+      const file = files.find((one) => one.name === name) ?? {};
+      expect(shapesOf(file)).toEqual(shapesOf(compiled(name)));
+    }
+  });
+});

@@ -1,0 +1,18 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { root } from '../../../kit/project/project.ts';
+import { freePorts } from '../../../kit/processes/free-ports.ts';
+
+/** Ports that were drawn by chance alone would meet about 9 times. */
+const count = 200;
+
+it('gives no port twice, although nobody listens on it yet', async () => {
+  const own = [...(await freePorts(count / 2)), ...(await freePorts(count / 2))];
+  const program = `
+    import { freePorts } from './test/kit/processes/free-ports.ts';
+    console.log((await freePorts(${count})).join());`;
+  const flags = ['--import', 'tsx', '--input-type=module', '--eval', program];
+  const other = await promisify(execFile)(process.execPath, flags, { cwd: root });
+  expect(new Set([...own, ...other.stdout.split(',').map(Number)]).size).toBe(2 * count);
+});

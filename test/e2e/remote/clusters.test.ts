@@ -1,0 +1,207 @@
+// Three clusters as processes. `eu` wants TLS and a token.
+import { Resolver } from 'node:dns/promises';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { SystemRandom } from '../../../src/base/system-random.ts';
+import { gatewayConfigOf } from '../../../src/gateway/config.ts';
+import { Gateway } from '../../../src/gateway/gateway.ts';
+import { ChattyClient, ChattyService } from '../../kit/support/gateway/chatty-service.ts';
+import { XdsClient } from '../../kit/doubles/xds-client.ts';
+import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
+
+let here: Place;
+let eu: Place;
+let us: Place;
+
+beforeAll(async () => {
+  [here, eu, us] = await Promise.all([startPlace('home'), startPlace('eu', true), startPlace('us')]);
+  await eu.run('role', 'set', 'home', '--allow', 'read=web*', '--for', 'token:home');
+  const { token } = await eu.client.access.createToken({ name: 'home' });
+  await eu.run('role', 'enforce', 'on');
+  mkdirSync(join(here.directory, 'remote-tokens'));
+  writeFileSync(join(here.directory, 'remote-tokens/eu.token'), token);
+  await here.run('remote', 'add', 'eu', '--servers', eu.address, '--remote-ca', eu.caFile);
+  await here.client.setRemote('us', { servers: [us.address] });
+});
+afterAll(() => Promise.all([here, eu, us].map((place) => place?.stop())));
+
+async function idsOf(service: string, cluster?: string): Promise<string[]> {
+  return (await here.client.resolve(service, { cluster })).endpoints.map(({ id }) => id).toSorted();
+}
+
+async function percentsOf(service: string): Promise<number[] | undefined> {
+  return (await here.client.explain(service)).fallback?.places.map(({ percent }) => percent);
+}
+
+/** Answers with its name, and with the header that only gateways may see. */
+async function serve(name: string): Promise<number> {
+  const server = createServer(({ headers, url }, response) => {
+    if (url !== `/hang-in-${name}`) response.end([name, headers['rollcall-token']].join(''));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+describe('a service in another cluster', () => {
+  it('has the same instances by command, JSON, Consul, DNS and xDS', async () => {
+    await Promise.all([here.put('web', 1), eu.put('web', 2), eu.put('web', 3)]);
+    await eu.client.drain('web', { selector: { id: 'i3' }, reason: 'stays there' });
+    expect(await idsOf('web', 'eu')).toEqual(['eu/i2']);
+    expect(await idsOf('web', 'home')).toEqual(['i1']);
+    expect(await here.run('resolve', 'web', '--cluster', 'eu')).toMatch(/^[^:]*127\.0\.0\.1:2\b[^:]*$/);
+    const json = async (path: string): Promise<unknown> =>
+      (await fetch(`http://127.0.0.1:${here.member.web}${path}`)).json();
+    expect(await json('/api/v1/traffic/resolve?service=web&cluster=eu')).toMatchObject({
+      endpoints: [{ port: 2, cluster: 'eu' }],
+    });
+    expect(await json('/v1/catalog/datacenters')).toEqual(['home', 'eu', 'us']);
+    expect(await json('/v1/health/service/web?dc=eu&passing')).toMatchObject([
+      { Node: { Datacenter: 'eu' }, Service: { ID: 'i2', Port: 2 } },
+    ]);
+    const dns = new Resolver();
+    dns.setServers([`127.0.0.1:${here.member.dns}`]);
+    expect(await dns.resolveSrv('web.service.eu.consul')).toMatchObject([{ port: 2 }]);
+    const xds = new XdsClient(here.address);
+    onTestFinished(() => xds.close());
+    xds.send('ClusterLoadAssignment', { resourceNames: ['web.service.eu.consul'] });
+    expect(JSON.stringify((await xds.next()).resources()).match(/"portValue":\d+/g)).toEqual(['"portValue":2']);
+  });
+
+  it('is followed only after a question, and a watch sees its changes', async () => {
+    await Promise.all([us.put('asked', 1), us.put('other', 1)]);
+    const set = here.client.watchSet({ service: 'asked', cluster: 'us' });
+    onTestFinished(() => set.close());
+    await expect.poll(() => set.instances.size, soon).toBe(1);
+    await us.put('asked', 2);
+    await expect.poll(() => set.instances.size, soon).toBe(2);
+    const { remotes } = await here.client.listRemotes();
+    expect(remotes.find(({ name }) => name === 'us')).toMatchObject({ services: ['default/asked'], problem: '' });
+  });
+
+  it('is refused if that cluster does not allow it, or is not known', async () => {
+    await eu.put('secret', 1);
+    await expect(here.run('resolve', 'secret', '--cluster', 'eu', '--timeout', '3s')).rejects.toThrow(
+      /cluster eu: token:home has no right/,
+    );
+    await expect(idsOf('web', 'mars')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'cluster' });
+  });
+});
+
+describe('a fallback', () => {
+  it('gives away the part of each missing instance, and takes it back step by step', async () => {
+    await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
+    await Promise.all([eu.put('web-shop', 11), us.put('web-shop', 21), us.put('web-shop', 22), us.put('web-shop', 23)]);
+    await here.run('fallback', 'web-shop', 'eu', 'us', '--at-least', '4');
+    expect([await percentsOf('web-shop'), await idsOf('web-shop')]).toEqual([
+      [0, 0],
+      ['i1', 'i2', 'i3', 'i4'],
+    ]);
+    await Promise.all([1, 2].map((port) => here.remove('web-shop', port)));
+    await expect.poll(() => percentsOf('web-shop'), soon).toEqual([25, 25]);
+    await Promise.all([3, 4].map((port) => here.remove('web-shop', port)));
+    await expect.poll(() => idsOf('web-shop'), soon).toEqual(['eu/i11', 'us/i21', 'us/i22', 'us/i23']);
+    expect(await here.run('explain', 'web-shop')).toContain('us gets 75% of the calls: 3 can be called there');
+    expect(await here.run('remote', 'list')).toContain('web-shop: 0 can be called here, and the fallback wants 4');
+    await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
+    expect((await percentsOf('web-shop'))?.[0]).toBeGreaterThan(0);
+    await expect.poll(async () => (await percentsOf('web-shop'))?.[1], soon).toBeLessThan(60);
+  });
+
+  it('leads calls past a cluster that is cut off, whose last instances stay with their age', async () => {
+    const [own, inUs, inEu] = [await serve('home'), await serve('us'), await serve('eu')];
+    await Promise.all([here.put('web-cart', own), us.put('web-cart', inUs), eu.put('web-cart', inEu)]);
+    const call = async (): Promise<string> => (await here.client.fetch('web-cart', '/')).text();
+    expect(await call()).toBe('home');
+    await here.client.setPolicy('*', { fallback: { clusters: ['us', 'eu'] } });
+    onTestFinished(async () => void (await here.client.setPolicy('*', { fallback: null })));
+    await expect.poll(() => percentsOf('web-cart'), soon).toEqual([0, 0]);
+    await Promise.all([idsOf('web-cart', 'us'), idsOf('web-cart', 'eu')]);
+    await here.remove('web-cart', own);
+    await expect.poll(call, soon).toBe('us');
+    us.cluster.signal('a', 'SIGSTOP');
+    onTestFinished(() => us.cluster.signal('a', 'SIGCONT'));
+    // More calls hang than the budget of retries pays for.
+    const hanging = Array.from({ length: 100 }, async () =>
+      (await here.client.fetch('web-cart', '/hang-in-us')).text(),
+    );
+    expect(new Set(await Promise.all(hanging))).toEqual(new Set(['eu']));
+    const last = await here.client.resolve('web-cart', { cluster: 'us' });
+    expect(last).toMatchObject({ place: { stale: true }, endpoints: [{ port: inUs }] });
+    expect(last.header.ageMs).toBeGreaterThan(0);
+    us.cluster.signal('a', 'SIGCONT');
+    await expect.poll(call, soon).toBe('us');
+  });
+});
+
+async function gatewayOf(place: Place, settings: object): Promise<number> {
+  const services = { web: {}, greeter: {} };
+  const whole = { listen: '127.0.0.1:0', registry: { servers: [place.address] }, services, ...settings };
+  const fail = (error: unknown): void => expect.fail(String(error));
+  const gateway = new Gateway({
+    config: gatewayConfigOf(JSON.stringify(whole), 'gateway.yaml', '/', {}),
+    clock: new SystemClock(),
+    random: new SystemRandom(),
+    onCall: () => undefined,
+    onFault: fail,
+    onRefused: fail,
+  });
+  onTestFinished(() => gateway.stop(0));
+  return (await gateway.start()).port;
+}
+
+it('a cluster behind a gateway is called through the own gateway alone, with TLS and a token', async () => {
+  const chatty = await ChattyService.start();
+  onTestFinished(() => chatty.kill());
+  await Promise.all([us.put('web', await serve('far')), us.put('greeter', chatty.port, {}, 'grpc')]);
+  const tokenFile = join(here.directory, 'gateway.token');
+  writeFileSync(tokenFile, 'a-token-between-gateways');
+  const [, certificate, key] =
+    /certificate: (.*)\n +key: (.*)/.exec(readFileSync(join(eu.directory, 'a.yaml'), 'utf8')) ?? [];
+  const far = await gatewayOf(us, { tls: { certificate, key }, callers: { home: { tokenFile } } });
+  await here.client.setRemote('far', { servers: [us.address], gateway: `127.0.0.1:${far}` });
+  await here.remove('web', 1);
+  for (const service of ['web', 'greeter']) await here.client.setPolicy(service, { fallback: { clusters: ['far'] } });
+  const near = await gatewayOf(here, { anonymous: true, remotes: { far: { tokenFile, ca: eu.caFile } } });
+  const textAt = async (port: number): Promise<string> => (await fetch(`http://127.0.0.1:${port}/web/`)).text();
+  await expect.poll(() => textAt(near), soon).toBe('far');
+  const client = new ChattyClient(near);
+  onTestFinished(() => client.close());
+  await expect.poll(async () => String(await client.call('echo', Buffer.from('hello'))), soon).toBe('hello');
+  expect(Object.keys(chatty.seen[0]?.getMap() ?? {}).filter((name) => name.startsWith('rollcall-'))).toEqual([]);
+  expect([await idsOf('web'), await idsOf('web', 'far')]).toEqual([[], []]);
+  const tokenless = await gatewayOf(here, { anonymous: true });
+  await expect.poll(() => textAt(tokenless), soon).toContain('no token for cluster far');
+});
+
+describe('limits', () => {
+  it('remoteSetsMax and remoteListedMax: more questions and services are answered, and not all named', async () => {
+    await us.put('many', 1, { zone: 'z7' });
+    for (let i = 0; i <= apiBounds.remoteSetsMax; i++) {
+      const { endpoints } = await here.client.resolve('many', { cluster: 'us', filter: { zones: [`z${i}`] } });
+      expect(endpoints).toHaveLength(i === 7 ? 1 : 0);
+    }
+    await Promise.all(Array.from({ length: apiBounds.remoteListedMax + 1 }, (_, i) => idsOf(`s${i}`, 'us')));
+    const { remotes } = await here.client.listRemotes();
+    expect(remotes.find(({ name }) => name === 'us')?.services).toHaveLength(apiBounds.remoteListedMax);
+  });
+
+  it('remotesMax and remoteCaBytesMax: the largest records are taken, and survive a restart', async () => {
+    const one = readFileSync(eu.caFile, 'utf8');
+    const ca = one.repeat(Math.floor(apiBounds.remoteCaBytesMax / one.length)).padEnd(apiBounds.remoteCaBytesMax, '\n');
+    const servers = Array.from({ length: 9 }, () => eu.address);
+    await expect(us.client.setRemote('r', { servers, ca: `${ca}\n` })).rejects.toMatchObject({ field: 'ca' });
+    await expect(us.client.setRemote('r', { servers, ca: 'a key' })).rejects.toMatchObject({ field: 'ca' });
+    for (let i = 0; i < apiBounds.remotesMax; i++) await us.client.setRemote(`r${i}`, { servers, ca });
+    await expect(us.client.setRemote('r', { servers })).rejects.toMatchObject({ field: 'name' });
+    await us.cluster.kill('a', 'SIGKILL');
+    us.cluster.startAll();
+    await expect.poll(async () => (await us.client.listRemotes()).remotes, soon).toHaveLength(apiBounds.remotesMax);
+  });
+});

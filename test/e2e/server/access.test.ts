@@ -1,0 +1,472 @@
+// Rights on a real member: whatever is called, with whichever credential, nobody gets more than the rules allow.
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
+import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type GuardedMethod, permissions } from '../../../src/auth/permissions.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { RegistrationOptions } from '../../../src/client/types.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { requests } from './requests.ts';
+
+const { v1 } = rollcall;
+const day = 86_400_000;
+let directory: string;
+let cluster: ProcessCluster;
+let address: string;
+let admin: RollcallClient;
+const issuer = 'https://kubernetes.test';
+/** The token that this issuer gives a service account. */
+let signed: (audience: string) => Promise<string>;
+/** The text of each token, by its name. */
+const tokens = new Map<string, string>();
+
+function clientOf(name: string): RollcallClient {
+  return new RollcallClient({ servers: address, token: tokens.get(name) ?? '', failFast: true, callTimeoutMs: 20_000 });
+}
+
+function registration(service: string, id = 'a', namespace = 'default'): RegistrationOptions {
+  const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 80 }];
+  return { instance: { namespace, service, id, endpoints }, lifetime: { persistent: true } };
+}
+
+const reasonOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'OK',
+    (error: { readonly reason: string }) => error.reason,
+  );
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-access-'));
+  const { privateKey, publicKey } = await generateKeyPair('ES256');
+  const keys = [{ ...(await exportJWK(publicKey)), kid: 'k', alg: 'ES256' }];
+  writeFileSync(join(directory, 'keys.json'), JSON.stringify({ keys }));
+  signed = (audience) =>
+    new SignJWT({})
+      .setProtectedHeader({ alg: 'ES256', kid: 'k' })
+      .setIssuer(issuer)
+      .setSubject('system:serviceaccount:shop:web')
+      .setAudience(audience)
+      .setExpirationTime('1h')
+      .sign(privateKey);
+  const trusted = `{ issuer: "${issuer}", audience: rollcall, algorithms: [ES256], keys: keys.json }`;
+  const auth = `auth:\n  administrators: [token:root]\n  jwt:\n    - ${trusted}\n`;
+  const extraConfiguration = `${auth}audit:\n  file: audit.jsonl\n`;
+  const members = await planMembers(1, true);
+  // The first administrator has to come from somewhere: here from a time when anybody was one.
+  const open = new ProcessCluster({ directory, members, extraConfiguration: 'auth: {administrators: [anonymous]}\n' });
+  open.startAll();
+  await open.leader(60_000);
+  address = open.clientAddresses.join(',');
+  const anybody = new RollcallClient({ servers: address });
+  await waitFor('the feature level', 30_000, async () => (await anybody.status()).featureLevel >= 8 || undefined);
+  for (const name of ['root', 'web', 'reader', 'none', 'other', 'keys', 'revoked']) {
+    tokens.set(name, (await anybody.access.createToken({ name, ttlMs: day })).token);
+  }
+  tokens.set('expired', (await anybody.access.createToken({ name: 'expired', ttlMs: 1 })).token);
+  await anybody.access.revokeToken('revoked');
+  anybody.close();
+  await open.stop();
+  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  cluster.startAll();
+  await cluster.leader(60_000);
+  admin = clientOf('root');
+  const rule = (service: string, ...verbs: ('read' | 'register')[]) => ({ service, verbs });
+  await admin.access.putRole({ name: 'web', rules: [rule('web', 'read', 'register')], identities: ['token:web'] });
+  await admin.access.putRole({ name: 'reader', rules: [rule('*', 'read')], identities: ['token:reader'] });
+  const identities = ['token:other'];
+  await admin.access.putRole({ name: 'other', rules: [rule('other/*', 'read', 'register')], identities });
+  const keyRules = [
+    { key: 'default/web*', verbs: ['read', 'configure'] },
+    { lock: 'default/web', verbs: ['configure'] },
+  ] as const;
+  await admin.access.putRole({ name: 'keys', rules: keyRules, identities: ['token:keys'] });
+  for (const [service, namespace] of [['web'], ['db'], ['web', 'other']] as const) {
+    await admin.register(registration(service, 'a', namespace ?? 'default'));
+  }
+  await admin.access.enforce('on');
+  // A member refuses nobody before it knows that it has all rules.
+  await admin.listServices();
+}, 120_000);
+
+afterAll(async () => {
+  admin.close();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function serviceOf(method: GuardedMethod): string {
+  if (method.startsWith('Config')) return 'Config';
+  if (/[Ll]ock/.test(method)) return 'Locks';
+  if (/Resolve|Explain|[Dd]rain|Watchers|Health|Polic|Remote|Calls|Map/.test(method)) return 'Traffic';
+  if (/Role|Token|Enforcement|WhoAmI/.test(method)) return 'Access';
+  return /Member|Leadership|Backup|Status$/.test(method) && method !== 'SetStatus' ? 'Cluster' : 'Registry';
+}
+
+/** How a call ends: a status, or the error within the answer of a watch. */
+async function outcome(grpc: Client, method: GuardedMethod, token: string | undefined): Promise<string> {
+  const metadata = new Metadata();
+  if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
+  const same = (bytes: Buffer): Buffer => bytes;
+  const path = `/rollcall.v1.${serviceOf(method)}/${method.replace(/^Config|(?<=^List)Locks$/, '')}`;
+  const request = Buffer.from(requests[method]);
+  const deadline = Date.now() + 20_000;
+  const nameOf = (code: number): string => status[code] ?? String(code);
+  if (!['KeepAlive', 'Session', 'Watch', 'ConfigWatch', 'Backup'].includes(method)) {
+    return new Promise((resolve) => {
+      grpc.makeUnaryRequest(path, same, same, request, metadata, { deadline }, (error) => {
+        resolve(error === null ? 'OK' : nameOf(error.code));
+      });
+    });
+  }
+  if (method === 'ConfigWatch' || method === 'Backup') {
+    return new Promise((resolve) => {
+      const stream = grpc.makeServerStreamRequest(path, same, same, request, metadata, { deadline });
+      stream.on('data', () => {
+        resolve('OK');
+        stream.cancel();
+      });
+      stream.on('error', (error: ServiceError) => resolve(nameOf(error.code)));
+    });
+  }
+  return new Promise((resolve) => {
+    const stream = grpc.makeBidiStreamRequest(path, same, same, metadata, { deadline });
+    stream.on('data', (bytes: Buffer) => {
+      resolve(method === 'Watch' ? v1.WatchResponse.decode(bytes).errorReason || 'OK' : 'OK');
+      stream.cancel();
+    });
+    stream.on('error', (error: ServiceError) => resolve(nameOf(error.code)));
+    stream.write(request);
+  });
+}
+
+describe('each method', () => {
+  const methods = Object.keys(permissions) as GuardedMethod[];
+  const open = new Set(['WhoAmI']);
+  /** Those for which this caller has a right; what else goes wrong with the request does not matter. */
+  const allowed: Readonly<Record<string, ReadonlySet<string>>> = {
+    nobody: open,
+    unknown: open,
+    expired: open,
+    revoked: open,
+    none: new Set([...open, 'RevokeLease', 'KeepAlive', 'RenewLease', 'GetLease']),
+    other: new Set(
+      `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session
+       ListServices ListNamespaces ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
+    ),
+    keys: new Set([
+      ...open,
+      'RevokeLease',
+      'KeepAlive',
+      'RenewLease',
+      'GetLease',
+      'Lock',
+      'Unlock',
+      ...methods.filter((method) => method.startsWith('Config')),
+    ]),
+    web: new Set(
+      methods.filter((method) => {
+        const permission = permissions[method];
+        const isOfService = !['all', 'always'].includes(permission.on) && !('kind' in permission);
+        return isOfService && !('verb' in permission && permission.verb === 'operate');
+      }),
+    ),
+    reader: new Set(
+      methods.filter((method) => {
+        const permission = permissions[method];
+        return !('verb' in permission) || (permission.verb === 'read' && !('kind' in permission));
+      }),
+    ),
+    root: new Set(methods),
+  };
+
+  it.each(Object.keys(allowed))('serves %s only what they may do', async (name) => {
+    const grpc = new Client(address, credentials.createInsecure(), { 'grpc.enable_retries': 0 });
+    const token = name === 'nobody' ? undefined : (tokens.get(name) ?? `rct_${'x'.repeat(43)}`);
+    const refused: string[] = [];
+    for (const method of methods) {
+      const ended = await outcome(grpc, method, token);
+      if (ended === 'UNAUTHENTICATED' || ended === 'PERMISSION_DENIED') refused.push(`${method} ${ended}`);
+    }
+    grpc.close();
+    const isKnown = ['none', 'other', 'web', 'keys', 'reader', 'root'].includes(name);
+    const how = isKnown ? 'PERMISSION_DENIED' : 'UNAUTHENTICATED';
+    expect(refused).toEqual(
+      methods.filter((method) => allowed[name]?.has(method) !== true).map((each) => `${each} ${how}`),
+    );
+  });
+});
+
+describe('a caller with rights on some services', () => {
+  it('sees only these in lists', async () => {
+    const web = clientOf('web');
+    expect((await web.listServices()).services.map(({ service }) => service)).toEqual(['web']);
+    const other = clientOf('other');
+    expect((await other.listNamespaces()).namespaces.map(({ namespace }) => namespace)).toEqual(['other']);
+    expect((await other.listServices({ namespace: 'default' })).services).toEqual([]);
+    web.close();
+    other.close();
+  });
+
+  it('cannot write or watch beyond them, also not in a batch or a session', async () => {
+    const web = clientOf('web');
+    const { instance: own } = registration('web', 'b');
+    const { instance: foreign } = registration('db', 'b');
+    const lifetime = { persistent: true } as const;
+    expect(await reasonOf(web.register({ instance: foreign, lifetime }))).toBe('PERMISSION_DENIED');
+    const both = web.batchRegister({ instances: [own, foreign], lifetime } as never);
+    expect(await reasonOf(both)).toBe('PERMISSION_DENIED');
+    expect(await reasonOf(web.watch({ once: true }).next())).toBe('PERMISSION_DENIED');
+    expect(await reasonOf(web.watch({ servicePrefix: 'web', once: true }).next())).toBe('PERMISSION_DENIED');
+    expect(await reasonOf(web.watch({ service: 'web', once: true }).next())).toBe('OK');
+    expect((await admin.discover({ service: 'web' })).instances.map(({ id }) => id)).toEqual(['a']);
+    web.close();
+  });
+
+  it('cannot use the leases of others', async () => {
+    const { leaseId } = await admin.grantLease({ ttlMs: 60_000 });
+    const web = clientOf('web');
+    expect(await reasonOf(web.revokeLease({ leaseId }))).toBe('PERMISSION_DENIED');
+    const { instance: own } = registration('web', 'c');
+    expect(await reasonOf(web.register({ instance: own, lifetime: { leaseId } }))).toBe('PERMISSION_DENIED');
+    const mine = await web.grantLease({ ttlMs: 60_000 });
+    expect(await reasonOf(web.revokeLease({ leaseId: mine.leaseId }))).toBe('OK');
+    expect(await reasonOf(admin.revokeLease({ leaseId }))).toBe('OK');
+    web.close();
+  });
+});
+
+it('a token of a trusted issuer names its service account, and one for somebody else counts for nothing', async () => {
+  const identity = `jwt:${issuer}:system:serviceaccount:shop:web`;
+  const rules = [
+    { verbs: ['read'], service: 'web' },
+    { verbs: ['read'], key: 'default/web*' },
+  ] as const;
+  await admin.access.putRole({ name: 'account', rules, identities: [identity] });
+  const account = new RollcallClient({ servers: address, token: await signed('rollcall') });
+  expect(await account.access.whoAmI()).toMatchObject({ identity, problem: '' });
+  expect((await account.discover({ service: 'web' })).known).toBe(true);
+  expect((await account.watch({ service: 'web' }).next()).value?.kind).toBe('snapshot');
+  expect(await reasonOf(account.config.watch({ prefix: 'web' }).next())).toBe('OK');
+  expect(await reasonOf(account.discover({ service: 'db' }))).toBe('PERMISSION_DENIED');
+  account.close();
+  const other = new RollcallClient({ servers: address, token: await signed('vault') });
+  expect(await reasonOf(other.discover({ service: 'web' }))).toBe('UNAUTHENTICATED');
+  other.close();
+});
+
+it('metrics of services show each caller what it may read', async () => {
+  const scrape = async (token?: string): Promise<string> => {
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    const answer = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/metrics/services`, { headers });
+    const text = await answer.text();
+    if (!answer.ok) return `${answer.status} ${text}`;
+    const lines = text.matchAll(/^rollcall_service_callable_instances\{namespace="(.+)",service="(.+)"\} 1$/gm);
+    return [...lines].map(([, namespace, service]) => `${namespace}/${service}`).join(' ');
+  };
+  expect(await scrape(tokens.get('reader'))).toBe('default/db default/web other/web');
+  expect(await scrape(tokens.get('other'))).toBe('other/web');
+  expect(await scrape(await signed('rollcall'))).toBe('default/web');
+  expect(await scrape(tokens.get('none'))).toBe('403 token:none has no right to read any service\n');
+  expect(await scrape(tokens.get('revoked'))).toMatch(/^401 the token is not valid: it was revoked/);
+  expect(await scrape(await signed('vault'))).toMatch(/^401 the token is not for the audience/);
+  expect(await scrape()).toMatch(/^401 without a credential nobody may read/);
+});
+
+it('keys are read, compared and written by those who may alone', async () => {
+  const { access, config } = clientOf('keys');
+  const may = async (records: { readonly [kind in 'service' | 'key' | 'lock']?: string }) =>
+    (await access.whoAmI({ can: { verb: 'configure', ...records } })).allowed;
+  const asked = [{ key: 'default/web/a' }, { key: 'default/db' }, { lock: 'default/web' }, { service: 'default/web' }];
+  expect(await Promise.all(asked.map(may))).toEqual([true, false, true, false]);
+  await config.put('web/a', '1');
+  await admin.config.put('db', 'secret');
+  const { entries } = await config.list({ prefix: 'web' });
+  expect(entries).toHaveLength(2);
+  expect((await config.list()).entries).toEqual(entries);
+  expect(await reasonOf(config.put('db', '1'))).toBe('PERMISSION_DENIED');
+  expect(await reasonOf(config.get('web/a', { namespace: 'other' }))).toBe('PERMISSION_DENIED');
+  const both = config.txn({ compare: { db: 0 }, then: [{ put: 'web/a', value: '2' }] });
+  expect(await reasonOf(both)).toBe('PERMISSION_DENIED');
+  expect(await reasonOf(config.watch({ prefix: 'we' }).next())).toBe('PERMISSION_DENIED');
+  const { roles } = await admin.access.roles();
+  expect(roles.find(({ name }) => name === 'keys')?.rules[0]).toMatchObject({ key: 'default/web*' });
+});
+
+it('a session keeps its instances while its token expires or is revoked, if the file has the next one', async () => {
+  const name = 'renewed';
+  const tokenFile = join(directory, 'renewed.token');
+  const give = ({ token }: { readonly token: string }): void => {
+    writeFileSync(`${tokenFile}.new`, token);
+    renameSync(`${tokenFile}.new`, tokenFile);
+  };
+  const rules = [{ service: name, verbs: ['read', 'register'] as const }];
+  await admin.access.putRole({ name, rules, identities: [`token:${name}`] });
+  const first = await admin.access.createToken({ name, ttlMs: 6_000 });
+  give(first);
+  const client = new RollcallClient({ servers: address, tokenFile });
+  const broken: string[] = [];
+  const lost: string[] = [];
+  const session = client.openSession({
+    onTrouble: ({ message }) => broken.push(message),
+    onLost: ({ key }) => lost.push(key.id),
+    onRestored: () => lost.push('all'),
+  });
+  const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 80 }];
+  const register = (id: string) => session.register({ service: name, id, endpoints });
+  await register('a');
+  give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
+  await waitFor('the end of the first stream', 30_000, async () => broken.length === 1 || undefined);
+  expect(Date.now()).toBeGreaterThanOrEqual(first.expiresMs);
+  await register('b');
+  give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
+  // The first one has expired, and was removed.
+  const [second, third] = (await admin.access.tokens()).filter((token) => token.name === name);
+  expect(third).toBeDefined();
+  expect(await admin.access.revokeToken({ id: second?.id ?? '' })).toBe(true);
+  await waitFor('the end of the second stream', 30_000, async () => broken.length === 2 || undefined);
+  await register('c');
+  const { changes } = await admin.history({ service: name });
+  expect(changes.map(({ key, kind }) => `${key.id} ${kind}`)).toEqual(['c registered', 'b registered', 'a registered']);
+  expect(broken).toEqual([expect.stringContaining('has expired'), expect.stringContaining('was revoked')]);
+  expect(lost).toEqual([]);
+  client.close();
+});
+
+describe('a change of rights', () => {
+  it('ends a watch of keys whose right was withdrawn', async () => {
+    const rules = [{ key: 'default/late*', verbs: ['read'] as const }];
+    await admin.access.putRole({ name: 'late', rules, identities: ['token:none'] });
+    const none = clientOf('none');
+    const watch = none.config.watch({ prefix: 'late' });
+    await watch.next();
+    await admin.access.deleteRole('late');
+    expect(await reasonOf(watch.next())).toBe('PERMISSION_DENIED');
+    none.close();
+  });
+
+  it('ends the open streams of a revoked token', async () => {
+    tokens.set('brief', (await admin.access.createToken({ name: 'brief', ttlMs: day })).token);
+    const rules = [{ service: 'web', verbs: ['read'] as const }];
+    await admin.access.putRole({ name: 'brief', rules, identities: ['token:brief'] });
+    const brief = clientOf('brief');
+    const watch = brief.watch({ service: 'web' });
+    expect((await watch.next()).value?.kind).toBe('snapshot');
+    await admin.access.revokeToken('brief');
+    expect(await reasonOf(watch.next())).toBe('UNAUTHENTICATED');
+    brief.close();
+  });
+
+  it('ends the streams of a token that expires', async () => {
+    const { token } = await admin.access.createToken({ name: 'short', ttlMs: 3_000 });
+    const rules = [{ service: 'web', verbs: ['read'] as const }];
+    await admin.access.putRole({ name: 'short', rules, identities: ['token:short'] });
+    const short = new RollcallClient({ servers: address, token });
+    const watch = short.watch({ service: 'web' });
+    expect((await watch.next()).value?.kind).toBe('snapshot');
+    expect(await reasonOf(watch.next())).toBe('UNAUTHENTICATED');
+    short.close();
+  });
+
+  it('ends a watch whose right was withdrawn, and leaves others alone', async () => {
+    const rule = { service: 'web', verbs: ['read'] as const };
+    await admin.access.putRole({ name: 'brief', rules: [rule], identities: ['token:none'] });
+    const none = clientOf('none');
+    const reader = clientOf('reader');
+    const interrupted: string[] = [];
+    const lost = none.watch({ service: 'web' });
+    const kept = reader.watch({ service: 'web', onInterrupted: (error) => interrupted.push(error.message) });
+    await Promise.all([lost.next(), kept.next()]);
+    await admin.access.deleteRole('brief');
+    expect(await reasonOf(lost.next())).toBe('PERMISSION_DENIED');
+    await admin.setStatus({ service: 'web', id: 'a', status: 'draining' });
+    expect((await kept.next()).value?.kind).toBe('delta');
+    expect(interrupted).toEqual([]);
+    none.close();
+    reader.close();
+  });
+});
+
+it('sessions and transactions of Consul are checked key by key, and a session belongs to its opener', async () => {
+  const call = async (
+    name: string,
+    method: string,
+    path: string,
+    body?: unknown,
+  ): Promise<readonly [number, string]> => {
+    const headers = { 'x-consul-token': tokens.get(name) ?? '' };
+    const sent = body === undefined ? {} : { body: JSON.stringify(body) };
+    const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/v1/${path}`, {
+      method,
+      headers,
+      ...sent,
+    });
+    return [response.status, await response.text()];
+  };
+  const statusOf = async (...args: Parameters<typeof call>): Promise<number> => (await call(...args))[0];
+  const own = { Verb: 'set', Key: 'web/own' };
+  const foreign = { Verb: 'set', Key: 'db/a' };
+  const [, opened] = await call('keys', 'PUT', 'session/create', { LockDelay: '0s' });
+  const { ID: id } = JSON.parse(opened) as { ID: string };
+  expect(await call('keys', 'PUT', `kv/web/leader?acquire=${id}`)).toEqual([200, 'true']);
+  const refused: readonly (readonly [...Parameters<typeof call>])[] = [
+    ['reader', 'PUT', 'session/create'],
+    ['reader', 'GET', 'session/list'],
+    ['reader', 'GET', `session/info/${id}`],
+    ['reader', 'GET', 'session/node/a'],
+    ['keys', 'GET', 'kv/db/a'],
+    ['keys', 'GET', 'kv/db/a?raw'],
+    ['keys', 'PUT', 'kv/db/a'],
+    ['keys', 'PUT', 'kv/db/a?cas=0'],
+    ['keys', 'PUT', `kv/db/leader?release=${id}`],
+    ['keys', 'DELETE', 'kv/db/a'],
+    ['keys', 'DELETE', 'kv/?recurse'],
+    ['keys', 'PUT', `kv/db/leader?acquire=${id}`],
+    ['keys', 'PUT', 'txn', [{ KV: own }, { KV: foreign }]],
+    ['keys', 'PUT', 'txn', [{ KV: own }, { KV: { ...foreign, Verb: 'check-not-exists' } }]],
+    ['keys', 'PUT', 'txn', [{ KV: { ...foreign, Verb: 'get-or-empty' } }]],
+    ['keys', 'PUT', 'txn', [{ KV: { Verb: 'get-tree', Key: '' } }]],
+    ['keys', 'PUT', 'txn', [{ KV: { Verb: 'delete-tree', Key: 'we' } }]],
+    ['other', 'PUT', `session/renew/${id}`],
+    ['other', 'PUT', `session/destroy/${id}`],
+  ];
+  for (const each of refused) expect([each, await statusOf(...each)]).toEqual([each, 403]);
+  expect(await statusOf('keys', 'GET', 'kv/web/own')).toBe(404);
+  const undone = { Verb: 'delete-tree', Key: 'web/own' };
+  expect(await statusOf('keys', 'PUT', 'txn', [{ KV: own }, { KV: undone }])).toBe(200);
+  expect(await statusOf('keys', 'DELETE', 'kv/web/own/?recurse')).toBe(200);
+  expect(await statusOf('keys', 'PUT', `session/renew/${id}`)).toBe(200);
+  expect(await call('root', 'PUT', `session/destroy/${id}`)).toEqual([200, 'true']);
+  expect(await call('keys', 'GET', 'session/list')).toEqual([200, '[]']);
+});
+
+it('who has changed what stands in the history and the audit log, without a token', async () => {
+  const web = clientOf('web');
+  await web.register(registration('web', 'audited'));
+  await web.deregister({ service: 'web', id: 'audited', reason: 'no longer needed' });
+  web.close();
+  const { changes } = await admin.history({ service: 'web', id: 'audited' });
+  expect(changes.map(({ identity, kind, reason }) => [kind, identity, reason])).toEqual([
+    ['removed', 'token:web', 'no longer needed'],
+    ['registered', 'token:web', ''],
+  ]);
+  const lines = await waitFor('the audit log', 10_000, async () => {
+    const text = readFileSync(join(directory, 'audit.jsonl'), 'utf8');
+    return text.includes('no longer needed') ? text : undefined;
+  });
+  expect(lines).toContain('"actor":"token:web"');
+  expect(lines).toContain('PERMISSION_DENIED');
+  const log = readFileSync(cluster.logFileOf('a'), 'utf8');
+  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[0]?.http}/metrics`)).text();
+  const told: readonly string[] = [
+    lines,
+    log,
+    metrics,
+    JSON.stringify(await admin.status()),
+    JSON.stringify(await admin.access.tokens()),
+  ];
+  for (const text of tokens.values()) expect(told.some((each) => each.includes(text))).toBe(false);
+});

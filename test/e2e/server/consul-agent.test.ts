@@ -1,0 +1,245 @@
+// Registrations through Consul's interface, on the port `listen.web` of a real member.
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { until } from '../../kit/doubles/fake-member.ts';
+import { freeRow } from '../../kit/processes/free-ports.ts';
+
+let dev: RollcallProcess;
+let url: string;
+let client: RollcallClient;
+
+interface Answer {
+  readonly status: number;
+  readonly body: unknown;
+}
+
+async function call(method: string, path: string, body?: unknown): Promise<Answer> {
+  const sent = typeof body === 'string' ? body : JSON.stringify(body);
+  const response = await fetch(`${url}/v1/${path}`, { method, ...(body === undefined ? {} : { body: sent }) });
+  const text = await response.text();
+  const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
+  return { status: response.status, body: isJson ? (JSON.parse(text) as unknown) : text };
+}
+
+const put = (path: string, body?: unknown): Promise<Answer> => call('PUT', path, body);
+const get = async (path: string): Promise<unknown> => (await call('GET', path)).body;
+const done = { status: 200, body: '' };
+const containing = (text: string): string => expect.stringContaining(text) as string;
+
+async function statusesOf(path: string): Promise<readonly string[]> {
+  const entries = (await get(path)) as { Checks: { CheckID: string; Status: string }[] }[];
+  return entries.flatMap(({ Checks: checks }) => checks.map((check) => `${check.CheckID} ${check.Status}`));
+}
+
+async function callable(service: string): Promise<readonly string[]> {
+  const { endpoints } = await client.resolve(service);
+  return endpoints.map(({ address, id, port }) => `${id} ${address}:${port}`);
+}
+
+beforeAll(async () => {
+  ({ process: dev } = await startDev());
+  const { server, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { server: string; web: string };
+  url = `http://${web}`;
+  client = new RollcallClient({ servers: [server] });
+});
+
+afterAll(async () => {
+  client.close();
+  await dev.kill();
+});
+
+describe("a service that is registered through Consul's interface", () => {
+  it('can be called once its owner has said that it works, until it says otherwise', async () => {
+    const stock = {
+      Name: 'Stock',
+      ID: 'stock/1',
+      Address: '127.0.0.1',
+      Port: 81,
+      Meta: { a: 'b' },
+      Check: { TTL: '60s' },
+    };
+    expect(await put('agent/service/register', stock)).toEqual(done);
+    expect(await statusesOf('health/service/stock')).toEqual(['serfHealth passing', 'service:stock/1 critical']);
+    expect([await get('health/service/stock?passing'), await callable('stock')]).toEqual([[], []]);
+    expect(await put('agent/check/pass/service:stock%2F1?note=fine')).toEqual(done);
+    const entry = { Service: { ID: 'stock/1', Service: 'Stock', Address: '127.0.0.1', Port: 81, Meta: { a: 'b' } } };
+    expect(await get('health/service/Stock?passing=1')).toMatchObject([entry]);
+    expect(await callable('stock')).toEqual(['stock%2f1@127.0.0.1 127.0.0.1:81']);
+    // The program starts again, and registers as before.
+    expect(await put('agent/service/register', stock)).toEqual(done);
+    expect(await callable('stock')).toHaveLength(1);
+    expect(await put('agent/check/update/service:stock/1', { Status: 'critical', Output: 'no disk' })).toEqual(done);
+    expect(await get('agent/checks')).toMatchObject({ 'service:stock/1': { Status: 'critical', Output: 'no disk' } });
+    expect(await callable('stock')).toEqual([]);
+    expect(await put('agent/service/deregister/stock/1')).toEqual(done);
+    expect(await put('agent/service/deregister/stock/1')).toMatchObject({ status: 404 });
+    expect(await get('health/service/stock')).toEqual([]);
+  });
+
+  it('is called once its HTTP check passes, which members send to its own address', async () => {
+    let status = 503;
+    const seen = new Set<string>();
+    const server = createServer((request, response) => {
+      seen.add(`${request.method} ${request.headers.host} ${String(request.headers['x-key'])} ${request.url}`);
+      response.writeHead(status).end();
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const url = `http://localhost:${port}/health?a=b`;
+    const check = { HTTP: url, Method: 'HEAD', Header: { 'X-Key': ['1'] }, Interval: '1s' };
+    await put('agent/service/register', { Name: 'app', Address: '127.0.0.1', Port: 9, Check: check });
+    await until(() => seen.size > 0, 'the first check');
+    expect(await callable('app')).toEqual([]);
+    status = 200;
+    await expect.poll(() => callable('app'), { timeout: 20_000 }).toEqual(['app@127.0.0.1 127.0.0.1:9']);
+    expect([...seen]).toEqual([`HEAD localhost:${port} 1 /health?a=b`]);
+    expect(await statusesOf('health/service/app')).toEqual(['serfHealth passing', 'service:app passing']);
+    server.close();
+  });
+
+  it('is not called before each of its checks has passed, whatever its owner says of one', async () => {
+    const checks = [
+      { CheckID: 'own', TTL: '60s' },
+      { CheckID: 'refused', TCP: '127.0.0.1:9', Interval: '1s' },
+    ];
+    await put('agent/service/register', { Name: 'late', Address: '127.0.0.1', Port: 9, Checks: checks });
+    expect(await put('agent/check/pass/own')).toEqual(done);
+    expect(await statusesOf('health/service/late')).toEqual(['serfHealth passing', 'own passing', 'refused critical']);
+    expect(await callable('late')).toEqual([]);
+    expect(await put('agent/service/deregister/late')).toEqual(done);
+  });
+
+  it('is one for each address, and moves with its id on one machine', async () => {
+    const web = { name: 'web', id: 'web', port: 80, check: { ttl: '60s', status: 'passing' } };
+    for (const address of ['10.0.0.1', '10.0.0.2']) await put('catalog/register', onNode(address, { ...web, address }));
+    expect(await callable('web')).toEqual(
+      expect.arrayContaining(['web@10.0.0.1 10.0.0.1:80', 'web@10.0.0.2 10.0.0.2:80']),
+    );
+    expect(await put('agent/service/deregister/web')).toMatchObject({
+      status: 400,
+      body: containing('Several machines'),
+    });
+    await put('agent/service/register', { ...web, name: 'site', address: '127.0.0.1' });
+    await put('agent/service/register', { ...web, name: 'shop', address: '127.0.0.1' });
+    expect(await get('agent/services')).toMatchObject({ web: { Service: 'shop' } });
+    expect(await get('health/service/site')).toEqual([]);
+    expect(await put('agent/service/deregister/web')).toEqual(done);
+    expect(await callable('web')).toHaveLength(2);
+  });
+
+  it('goes into maintenance, with a reason, and comes back', async () => {
+    await put('agent/service/register', { Name: 'mail', Port: 25, Check: { TTL: '60s', Status: 'passing' } });
+    await put('agent/service/maintenance/mail?enable=true&reason=new%20disk');
+    expect(await get('health/state/critical')).toMatchObject([{ ServiceID: 'mail', Notes: 'new disk' }]);
+    expect(await callable('mail')).toEqual([]);
+    expect(await call('GET', 'agent/health/service/id/mail')).toMatchObject({ status: 503 });
+    await put('agent/service/maintenance/mail?enable=false');
+    expect(await callable('mail')).toEqual(['mail@127.0.0.1 127.0.0.1:25']);
+    expect(await call('GET', 'agent/health/service/name/mail?format=text')).toEqual({ status: 200, body: 'passing' });
+  });
+
+  it('may have no port: it is listed with its address, and nobody calls it', async () => {
+    expect(await put('agent/service/register', { Name: 'Night_Job', Address: '127.0.0.1' })).toEqual(done);
+    const service = { Service: 'Night_Job', Address: '127.0.0.1', Port: 0 };
+    expect(await get('health/service/Night_Job?passing')).toMatchObject([{ Service: service }]);
+    expect(await callable('night_job')).toEqual([]);
+    expect(await client.discover({ service: 'night_job' })).toMatchObject({
+      instances: [{ endpoints: [{ address: '127.0.0.1', port: 0 }] }],
+    });
+    expect(await get('../sd/prometheus?service=night_job')).toEqual([]);
+    const check = { TCP: '127.0.0.1:0', Interval: '1s' };
+    expect(await put('agent/service/register', { Name: 'job', Check: check })).toEqual({
+      status: 400,
+      body: containing('service.check.port: is 0'),
+    });
+  });
+
+  it('does not count beside a later registration of its address and port, until that has left', async () => {
+    const ids = async (): Promise<readonly string[]> => (await callable('moved')).map((one) => one.split(' ')[0] ?? '');
+    const moved = { Name: 'moved', Address: '127.0.0.1', Port: 4, Check: { TTL: '60s', Status: 'passing' } };
+    for (const ID of ['first', 'second']) await put('agent/service/register', { ...moved, ID });
+    expect(await ids()).toEqual(['second@127.0.0.1']);
+    const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 4 }];
+    const instance = { service: 'moved', id: 'native', endpoints, status: 'draining' } as const;
+    await client.register({ instance, lifetime: { persistent: true } });
+    expect(await ids()).toEqual([]);
+    const { instances } = await client.explain('moved');
+    expect(instances.map((each) => each.instance.callable)).toEqual([false, false, false]);
+    await client.deregister({ service: 'moved', id: 'native' });
+    expect(await ids()).toEqual(['second@127.0.0.1']);
+  });
+
+  it('follows another service of its machine by an alias check', async () => {
+    const follower = { Name: 'proxy', Port: 2, Check: { AliasService: 'main' } };
+    expect(await put('agent/service/register', follower)).toEqual(done);
+    expect(await callable('proxy')).toEqual([]);
+    await put('agent/service/register', { Name: 'main', Port: 3, Check: { TTL: '60s', Status: 'passing' } });
+    expect(await callable('proxy')).toEqual(['proxy@127.0.0.1 127.0.0.1:2']);
+    await put('agent/check/fail/service:main');
+    expect(await callable('proxy')).toEqual([]);
+    await put('agent/check/pass/service:main');
+    expect(await put('agent/service/register', follower)).toEqual(done);
+    expect(await callable('proxy')).toHaveLength(1);
+    await put('agent/service/deregister/main');
+    expect(await callable('proxy')).toEqual([]);
+  });
+
+  it('says that nobody runs its check, until its owner reports', async () => {
+    const script = { Args: ['true'], Interval: '10s' };
+    expect(await put('agent/service/register', { Name: 'job', Port: 1, Check: script })).toEqual(done);
+    const check = { Type: 'script', Status: 'critical', Output: containing('runs no checks of the kind script') };
+    expect(await get('health/checks/job')).toMatchObject([check]);
+    expect(await callable('job')).toEqual([]);
+    expect(await put('agent/check/pass/service:job')).toEqual(done);
+    expect(await callable('job')).toHaveLength(1);
+  });
+
+  it('is refused with the field and the reason if something is wrong with it', async () => {
+    const wrong = (body: unknown, text: string): Promise<void> =>
+      expect(put('agent/service/register', body)).resolves.toEqual({ status: 400, body: containing(text) });
+    await wrong('{', 'decode failed');
+    await wrong([], 'must be an object');
+    await wrong({}, 'service name');
+    await wrong({ Name: 'a b', Port: 1 }, 'service.service');
+    await wrong({ Name: 'a', Port: -1 }, 'Port must be');
+    await wrong({ Name: 'a', Port: '80' }, 'Port must be a whole number');
+    await wrong({ Name: 'a', Port: 1, Tags: [1] }, 'Tags must be');
+    await wrong({ Name: 'a', Port: 1, Check: { TTL: 'soon' } }, 'Check.TTL: invalid duration');
+    await wrong({ Name: 'a', Port: 1, Check: { HTTP: 'ftp://a', Interval: '1s' } }, 'URL');
+    await wrong({ Name: 'a', Port: 1, Check: { HTTP: 'http://a' } }, 'Interval');
+    await wrong({ Name: 'a', Port: 1, Check: { TTL: '1s', Status: 'fine' } }, 'passing');
+    expect(await put('agent/check/pass/nothing')).toMatchObject({ status: 404, body: containing('Unknown check ID') });
+    expect(await call('GET', 'agent/service/register')).toMatchObject({ status: 405 });
+    expect(await call('GET', 'catalog/node/nothing')).toEqual({ status: 200, body: null });
+  });
+
+  it('is taken while its member still starts, as is every other call: many programs call only once', async () => {
+    const first = await freeRow(4);
+    const starting = startDev(first);
+    const at = `http://127.0.0.1:${first + 3}/v1`;
+    const firstStatus = async (path: string, body: object): Promise<number | undefined> => {
+      let status: number | undefined;
+      const put = async (): Promise<number | undefined> =>
+        (status = (await fetch(`${at}/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status);
+      await expect.poll(put, { timeout: 30_000, interval: 10 }).toBeDefined();
+      return status;
+    };
+    const statuses = await Promise.all([
+      firstStatus('agent/service/register', { Name: 'early', Port: 80 }),
+      firstStatus('catalog/register', { Node: 'other', Address: '127.0.0.2' }),
+      firstStatus('kv/early', {}),
+      firstStatus('session/create', {}),
+    ]);
+    expect(statuses).toEqual([200, 200, 200, 200]);
+    expect(await (await fetch(`${at}/catalog/node/dev`)).json()).toMatchObject({ Services: { early: { Port: 80 } } });
+    await (await starting).process.kill();
+  });
+});
+
+function onNode(name: string, service: object): object {
+  return { Node: name, Address: name, SkipNodeUpdate: true, Service: service };
+}

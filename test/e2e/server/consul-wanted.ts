@@ -1,0 +1,45 @@
+import type { Wanted } from '../../kit/processes/recorded-differences.ts';
+
+/** Where answers of Rollcall are meant to differ from those of Consul. */
+export const wanted: readonly Wanted[] = [
+  {
+    at: /\.(?:(?:Service)?(?:Proxy|Connect)(?:\.\w+)?|PeerName|ServiceSocketPath)$/,
+    reason: 'there is no service mesh, and clients take a missing field for an empty one',
+  },
+  { at: /Meta\.consul-version$/, reason: 'newer versions of Consul tell it here' },
+  { at: /Meta\.consul-network-segment$/, reason: 'only Consul Enterprise has segments' },
+  { at: /^body\.Config\.(?:Revision|BuildDate)$/, reason: 'they name the build of the program' },
+  { call: / status\/leader/, at: /^body$/, reason: 'members listen at other ports' },
+  { call: / status\/peers/, at: /^body\[/, reason: 'members listen at other ports' },
+  { at: /\.ContentHash$/, reason: 'nobody can wait for a change of one registration' },
+  { at: /\.ModifyIndex$/, reason: 'checks and nodes belong to an instance, and have its index' },
+  { at: /\[serfHealth\]\.Output$/, reason: 'members connect to the port of an instance instead' },
+  { call: /[?&]raw/, at: /^headers\.content-type$/, reason: 'a setting may hold any bytes' },
+  { at: /^status 400 for (?:409|500)$/, reason: 'clients try again after a 500, and the request would still be wrong' },
+  { call: / txn$/, at: /\.What$/, reason: 'each server has words of its own for mistakes' },
+  {
+    call: / txn$/,
+    at: /^body\.(?:Index|LastContact|KnownLeader|ConsistencyLevel|NotModified|Backend|ResultsFilteredByACLs)$/,
+    reason: 'they repeat headers, and no client reads them there',
+  },
+  { call: / kv\/lock\//, at: /LockIndex$/, reason: 'a plain write does not forget how often a key was held' },
+  { call: / (?:agent|catalog|health)\//, at: /^body.*\.order$/, reason: 'clients sort where it matters to them' },
+  { call: /matches/, at: /^status 400 for 200$/, reason: 'a slow pattern would hold up all calls of a member' },
+  { call: /[?&]cached/, at: /^headers\.x-cache$/, reason: 'each answer is made from the present state' },
+  { call: / kv\/app%20le/, at: /^status 400 for /, reason: 'names of settings have no spaces' },
+  {
+    call: / (?:acl|coordinate|event|query)\b/,
+    at: /^status 501 for /,
+    reason: 'there is no such thing in Rollcall, and a program is to notice it',
+  },
+  { at: /^status 501 for 40[045]$/, reason: 'the call is wrong either way' },
+  { call: / health\/state\/bad/, at: /^status 400 for 200$/, reason: 'nobody learns of a mistake by an empty list' },
+  { call: / agent\/health\/service\/id\/nothing/, at: /^(?:headers|body)/, reason: 'the status says all of it' },
+  { at: /\b(?:late|mem)\]?\.(?:Interval|Timeout)$/, reason: 'an empty text is no time, as is 0s' },
+  {
+    call: / (?:catalog|health)\//,
+    at: /(?:^body\[\w+(?:-\d)?\]|\.Node)\.(?:ID|TaggedAddresses)$/,
+    reason: 'clients tell nodes apart by their ids, also those that were registered without one',
+  },
+  { call: / agent\/health\//, at: /\[serfHealth\]$/, reason: 'no service works on a machine that is dead' },
+];

@@ -1,0 +1,38 @@
+// What a new user sends first: a service, a port and a time to live, from each kind of client.
+import { afterAll, describe, expect, inject, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { RegistryCaller } from './registry-caller.ts';
+
+const servers = inject('members').split(',');
+const client = new RollcallClient({ servers });
+const caller = new RegistryCaller(must(servers[0], 'a member'));
+
+afterAll(() => {
+  client.close();
+  caller.close();
+});
+
+describe('a registration of service, port and time to live', () => {
+  it('is completed by the member, which answers with what it chose', async () => {
+    const instance = { service: 'first', endpoints: [{ port: 8_080 }] };
+    const registered = await client.register({ instance, lifetime: { ttlMs: 60_000 } });
+    const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 8_080 }];
+    expect(registered).toMatchObject({ id: '127.0.0.1:8080', endpoints, ttlMs: 60_000 });
+    const found = await client.discover({ service: 'first' });
+    expect(found.instances).toMatchObject([{ id: '127.0.0.1:8080', endpoints }]);
+  });
+
+  it('gets its first answer again when it is repeated with its request id', async () => {
+    const request = {
+      instance: { service: 'again', endpoints: [{ port: 8_081 }] },
+      ttlMs: 60_000,
+      requestId: 'again-1',
+    };
+    const first = await caller.register(request);
+    const again = await caller.register(request);
+    expect(again).toMatchObject({ incarnation: first.incarnation, leaseId: first.leaseId, replaced: false });
+    expect(again.instance).toEqual(first.instance);
+    expect(again.instance?.id).toBe('127.0.0.1:8081');
+  });
+});

@@ -1,0 +1,111 @@
+// One bit of a member's directory flips while it is off and the others serve.
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { cases, firstSeed } from '../../kit/project/effort.ts';
+
+const random = new SeededRandom(firstSeed);
+const instances = 300;
+const flips = cases(25);
+
+let directory: string;
+let cluster: ProcessCluster;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-flips-'));
+  // The log is cut: a lost state cannot come from it.
+  const extraConfiguration = 'storage:\n  segmentBytes: 4MiB\n  logKeepBytes: 1MiB';
+  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
+  cluster.startAll();
+  await cluster.leader(60_000);
+  client = new RollcallClient({ servers: cluster.clientAddresses });
+  const metadata = { filler: 'x'.repeat(8_000) };
+  for (let written = 0; written < 6 * instances; written += 10) {
+    const i = written % instances;
+    const ten = Array.from({ length: 10 }, (_, at) => {
+      const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 1 + i + at }];
+      return { service: 'web', id: `web-${i + at}`, endpoints, metadata };
+    });
+    await client.batchRegister({ instances: ten, lifetime: { persistent: true } });
+  }
+  await waitFor('a cut of the log', 60_000, async () => {
+    const { firstKeptIndex = 0 } = (await cluster.statusOf('c')) ?? {};
+    return Number(firstKeptIndex) > 1 ? true : undefined;
+  });
+}, 120_000);
+
+afterAll(async () => {
+  client.close();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** All files of the member, by name. Empty ones have no bit. */
+function filesOf(member: string): string[] {
+  const data = cluster.dataDirectoryOf(member);
+  const found = readdirSync(data, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const paths = found.map((entry) => relative(data, join(entry.parentPath, entry.name)));
+  return paths.filter((path) => readFileSync(join(data, path)).length > 0).toSorted();
+}
+
+/** Flips a bit of a member that is off; returns in which file. */
+function flip(member: string): string {
+  const files = filesOf(member);
+  const file = must(files[random.below('file', files.length)], 'file');
+  const path = join(cluster.dataDirectoryOf(member), file);
+  const bytes = readFileSync(path);
+  const at = random.below('byte', bytes.length);
+  bytes[at] = (bytes[at] ?? 0) ^ (1 << random.below('bit', 8));
+  writeFileSync(path, bytes);
+  return file;
+}
+
+/** What the member itself answers: how many instances, or that it does not serve. */
+async function answerOf(member: MemberPlan): Promise<number | 'ended' | undefined> {
+  if (!cluster.isRunning(member.id)) return 'ended';
+  const own = new RollcallClient({ servers: `127.0.0.1:${member.client}`, callTimeoutMs: 300 });
+  try {
+    return (await own.discover({ service: 'web', consistency: 'stale' })).instances.length;
+  } catch {
+    return undefined;
+  } finally {
+    own.close();
+  }
+}
+
+it(
+  'a member with a flipped bit serves what all serve, or joins again if its identity is lost',
+  async () => {
+    let member = must(cluster.members.at(-1), 'member');
+    for (let i = 0; i < flips; i++) {
+      await cluster.kill(member.id, 'SIGTERM');
+      const file = flip(member.id);
+      cluster.start(member.id);
+      const answer = await waitFor(`an answer after a flip in ${file}`, 60_000, () => answerOf(member));
+      if (answer === 'ended') {
+        expect(file).toBe('identity.json');
+        expect(cluster.logTail(member.id, 3)).toContain(file);
+        const lost = member.id;
+        member = { ...member, id: `${lost}c` };
+        cluster.forget(lost);
+        cluster.join(member, ['--learner']);
+        // Refused until it has come and caught up.
+        const replacement = { memberId: lost, byMemberId: member.id };
+        await waitFor('the new member in its place', 60_000, () =>
+          client.cluster.replaceMember(replacement).then(
+            () => true,
+            () => undefined,
+          ),
+        );
+      } else expect([file, answer]).toEqual([file, instances]);
+      await cluster.converged(60_000);
+    }
+  },
+  flips * 20_000,
+);

@@ -1,0 +1,86 @@
+// What the port `listen.web` of a real member answers to pages of other sites.
+import { request } from 'node:http';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+
+let dev: RollcallProcess;
+let web: URL;
+/** As the member itself lists them. */
+let paths: readonly string[];
+
+/** With any header: `fetch` sends its own `Host`. */
+function get(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ status: number; body: string }> {
+  return new Promise((resolve, reject) => {
+    const { hostname, port } = web;
+    request({ hostname, port, path, headers }, (response) => {
+      // A stream of events does not end by itself.
+      const isStream = response.headers['content-type']?.startsWith('text/event-stream') === true;
+      const parts: Buffer[] = [];
+      const done = (): void => resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts).toString() });
+      response.on('data', (part: Buffer) => parts.push(part)).once('end', done);
+      if (!isStream) return;
+      done();
+      response.destroy();
+    })
+      .once('error', reject)
+      .end();
+  });
+}
+
+/** The paths that refuse a request with these headers. */
+async function refusing(headers: Readonly<Record<string, string>>): Promise<readonly string[]> {
+  const refused: string[] = [];
+  for (const path of paths) if ((await get(path, headers)).status === 403) refused.push(path);
+  return refused;
+}
+
+beforeAll(async () => {
+  ({ process: dev } = await startDev());
+  web = new URL(`http://${(JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string }).web}`);
+  const { body } = await get('/nothing');
+  paths = ['/nothing', ...[...body.matchAll(/^ {2}(\/\S*) /gm)].map(([, path = '']) => path)];
+});
+
+afterAll(() => dev.kill());
+
+// No right is at stake here, and the page of the member must load under any name to ask for a token.
+const forAnybody = ['/nothing', '/', '/ui', '/ui/', '/api/v1/openapi.json'];
+// Programs written for the first releases call these by any name.
+const released = [
+  '/metrics/services',
+  '/sd/prometheus',
+  '/api/v1/registry/watch',
+  '/api/v1/traffic/watch-services',
+  '/api/v1/config/watch',
+  '/api/v1/',
+];
+
+it('no path answers a page of another site', async () => {
+  expect(paths).toEqual(expect.arrayContaining([...forAnybody, ...released, '/v1/']));
+  expect(await refusing({ origin: 'http://evil.test' })).toEqual(paths);
+  expect(await refusing({ origin: web.origin })).toEqual([]);
+});
+
+it('a page that gives its own name the address of a member gets only what is for anybody', async () => {
+  const page = { host: `evil.test:${web.port}`, 'accept-language': 'en' };
+  const guarded = paths.filter((path) => !forAnybody.includes(path));
+  expect(await refusing(page)).toEqual(guarded);
+  expect(await refusing({ ...page, origin: `http://${page.host}` })).toEqual(guarded);
+  // Its own text is no token, even while rights are not enforced.
+  expect(await refusing({ ...page, authorization: 'Bearer x', 'x-consul-token': 'x' })).toEqual(guarded);
+});
+
+it('a program without a token needs a known name where no released one calls', async () => {
+  const host = `registry.example:${web.port}`;
+  expect(await refusing({ host })).toEqual(paths.filter((path) => ![...forAnybody, ...released].includes(path)));
+  expect(await refusing({ host: `localhost:${web.port}` })).toEqual([]);
+  expect(await get('/v1/status/leader', { host })).toMatchObject({
+    status: 403,
+    body: expect.stringContaining(`"${host}": use an address, add the name to listen.webNames, or send`) as string,
+  });
+});
+
+it('refuses a call of the JSON interface as it refuses any other', async () => {
+  const { body } = await get('/api/v1/registry/list-services', { origin: 'http://evil.test' });
+  expect(JSON.parse(body)).toMatchObject({ title: 'PERMISSION_DENIED', status: 403, reason: 'PERMISSION_DENIED' });
+});

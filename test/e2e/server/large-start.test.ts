@@ -1,0 +1,127 @@
+// Real members that start with a large state: from the flat file after a stop, in two threads after a kill.
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Level } from 'level';
+import { afterEach, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { loadRegistry } from '../../../src/replica/recovery.ts';
+import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { flatName } from '../../../src/storage/flat-file.ts';
+import { LevelStateStore } from '../../../src/storage/level-state-store.ts';
+import { fillLarge } from '../../kit/processes/large-state.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+
+const instances = 600;
+const lostText = 'the stored state cannot be used';
+let directory: string;
+let cluster: ProcessCluster;
+
+afterEach(async () => {
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Starts members with a state that is large enough for a flat file. */
+async function startFilled(members: number): Promise<void> {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
+  cluster = new ProcessCluster({ directory, members: await planMembers(members) });
+  cluster.startAll();
+  await cluster.leader(60_000);
+  await fillLarge(cluster, instances);
+  await cluster.converged(60_000);
+}
+
+/** Stops a member, and returns the directory of its state. */
+async function stop(id: string): Promise<string> {
+  expect(await cluster.kill(id, 'SIGTERM')).toBe(0);
+  const states = join(cluster.dataDirectoryOf(id), 'state');
+  const name = readdirSync(states).find((one) => one.startsWith('data-'));
+  const path = join(states, must(name, 'state'));
+  expect(existsSync(join(path, flatName))).toBe(true);
+  return path;
+}
+
+/** Leaves what a member leaves whose LevelDB lost a record while it ran: a valid flat file that still has it. */
+async function loseRecord(path: string): Promise<void> {
+  const store = await LevelStateStore.open(path, new SystemClock());
+  const state = await loadRegistry(store, () => new RegistryState());
+  await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.mark);
+  await store.closeWithFlat(state.heldRanges(), () => false);
+}
+
+function logOf(id: string): string {
+  return readFileSync(cluster.logFileOf(id), 'utf8');
+}
+
+async function expectWhole(): Promise<void> {
+  await cluster.whole(60_000);
+  for (const status of (await cluster.converged(60_000)).values()) expect(Number(status.instances)).toBe(instances);
+}
+
+it('a member loses nothing with a whole or a torn flat file, and repairs a store that had lost a record', async () => {
+  await startFilled(3);
+  for (const isTorn of [false, true]) {
+    const path = await stop('c');
+    if (isTorn) truncateSync(join(path, flatName), 5_000_000);
+    cluster.start('c');
+    await expectWhole();
+  }
+  expect(logOf('c')).not.toContain(lostText);
+  const damaged = await stop('c');
+  await loseRecord(damaged);
+  cluster.start('c');
+  await waitFor('another state', 60_000, async () => (existsSync(damaged) ? undefined : true));
+  await expectWhole();
+  expect(logOf('c')).toContain(lostText);
+}, 180_000);
+
+it('the only voter ends if its store had lost a record, and its next start repairs that from the log', async () => {
+  await startFilled(1);
+  await loseRecord(await stop('a'));
+  cluster.start('a');
+  await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
+  expect(cluster.logTail('a', 3)).toContain('has the hash');
+  cluster.start('a');
+  await expectWhole();
+  expect(logOf('a')).toContain(lostText);
+}, 180_000);
+
+/** Stops a member, and leaves its state as a kill does. */
+async function stopWithoutFlat(id: string): Promise<string> {
+  const path = await stop(id);
+  rmSync(join(path, flatName));
+  return path;
+}
+
+function threadsAtLastStart(id: string): number {
+  return Number([...logOf(id).matchAll(/"threads":(\d)/g)].at(-1)?.[1]);
+}
+
+it('without a flat file, two threads load the state, and miss no damage', async () => {
+  await startFilled(3);
+  await stopWithoutFlat('c');
+  cluster.start('c');
+  await expectWhole();
+  expect(threadsAtLastStart('c')).toBe(Math.min(availableParallelism(), 2));
+  expect(logOf('c')).not.toContain(lostText);
+
+  const key = 'c/default/web/web-7';
+  const damages: [string, (level: Level<string, Buffer>) => Promise<void>][] = [
+    // Only the hash shows this one.
+    ['has the hash', (level) => level.del(key)],
+    // The reading thread finds this one.
+    ['its envelope says', async (level) => level.put(key, (await level.get(key)).fill(0, 1, 5))],
+    // The state refuses this one, while the thread has many blocks left.
+    ['records without counters', (level) => level.del('a')],
+  ];
+  for (const [problem, damage] of damages) {
+    const level = new Level<string, Buffer>(await stopWithoutFlat('c'), { valueEncoding: 'buffer' });
+    await damage(level);
+    await level.close();
+    cluster.start('c');
+    await expectWhole();
+    expect(logOf('c')).toContain(problem);
+  }
+}, 180_000);

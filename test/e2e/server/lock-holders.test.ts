@@ -1,0 +1,99 @@
+// A lock of real members, shared by real processes. Holders and leaders are killed and paused in turn.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { endsWithUs, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { effort } from '../../kit/project/effort.ts';
+import { root } from '../../kit/project/project.ts';
+
+const changes = effort === 'quick' ? 2 : 20;
+const patienceMs = 60_000;
+
+/** Writes to the resource while it holds the lock, which it gives up only if it is lost. */
+const program = `
+const { RollcallClient } = require(${JSON.stringify(join(root, 'dist/client/index.cjs'))});
+const client = new RollcallClient();
+const write = (fence) => fetch(process.env.RESOURCE + process.pid + '/' + fence);
+(async () => {
+  for (;;) {
+    const lock = await client.lock('shared', { ttlMs: 2_000 });
+    while (!lock.lost.aborted) {
+      await write(lock.fence);
+      await new Promise((resolve) => setTimeout(resolve, 10));
+    }
+    await lock.unlock().catch(() => undefined);
+  }
+})();
+`;
+
+let directory: string;
+let cluster: ProcessCluster;
+let resource: Server;
+const workers = new Set<ChildProcess>();
+/** What the resource has accepted, in order: each holder once. */
+const accepted: { readonly pid: number; readonly fence: number }[] = [];
+let refused = 0;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-lock-holders-'));
+  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster.startAll();
+  resource = createServer((request, answer) => {
+    const [pid = 0, fence = 0] = (request.url ?? '').slice(1).split('/').map(Number);
+    const last = accepted.at(-1);
+    // This is all that a resource has to do.
+    if (fence < (last?.fence ?? 0)) refused += 1;
+    else if (fence !== last?.fence) accepted.push({ pid, fence });
+    answer.end();
+  });
+  await once(resource.listen(0, '127.0.0.1'), 'listening');
+  await cluster.leader(patienceMs);
+});
+
+afterAll(async () => {
+  for (const worker of workers) worker.kill('SIGKILL');
+  resource.close();
+  resource.closeAllConnections();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function startWorker(): void {
+  const { port } = resource.address() as AddressInfo;
+  const environment = { ROLLCALL_SERVER: cluster.clientAddresses.join(','), RESOURCE: `http://127.0.0.1:${port}/` };
+  const env = { ...process.env, ...environment };
+  const worker = spawn(process.execPath, ['-e', program], { stdio: ['ignore', 'inherit', 'inherit'], env });
+  endsWithUs(worker);
+  workers.add(worker);
+  worker.once('exit', () => workers.delete(worker));
+}
+
+it(`a resource accepts no smaller token after a greater one, through ${changes} changes of its holder`, async () => {
+  for (let i = 0; i < 3; i++) startWorker();
+  for (let change = 0; change < changes; change++) {
+    const former = await waitFor('a holder', patienceMs, async () => accepted.at(-1));
+    const before = accepted.length;
+    const holder = [...workers].find(({ pid }) => pid === former.pid);
+    const leader = await cluster.leader(patienceMs);
+    const isPause = change % 2 === 1;
+    // With every other pair, the leader too.
+    const hasLeader = change % 4 < 2;
+    holder?.kill(isPause ? 'SIGSTOP' : 'SIGKILL');
+    if (hasLeader && isPause) cluster.signal(leader, 'SIGSTOP');
+    else if (hasLeader) await cluster.kill(leader, 'SIGKILL');
+    await waitFor('the next holder', patienceMs, async () => accepted[before]);
+    if (isPause) holder?.kill('SIGCONT');
+    else startWorker();
+    if (hasLeader && isPause) cluster.signal(leader, 'SIGCONT');
+    else if (hasLeader) cluster.start(leader);
+  }
+  const fences = accepted.map(({ fence }) => fence);
+  console.info(`${fences.length} holders, ${refused} late writes refused`);
+  expect(fences).toEqual([...new Set(fences)].toSorted((a, b) => a - b));
+  expect(fences.length).toBeGreaterThan(changes);
+}, 600_000);

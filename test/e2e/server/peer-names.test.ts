@@ -1,0 +1,30 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { root } from '../../kit/project/project.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'rollcall-resolver-'));
+writeFileSync(join(directory, 'resolv.conf'), 'nameserver 127.0.0.53\n');
+writeFileSync(join(directory, 'nsswitch.conf'), 'hosts: files dns\n');
+
+afterAll(() => {
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Runs a command that has a network of its own, and in it our resolver. */
+function runApart(...command: readonly string[]) {
+  const replaced = ['resolv.conf', 'nsswitch.conf'].map((file) => `mount --bind ${directory}/${file} /etc/${file}`);
+  const script = ['ip link set lo up', ...replaced, 'exec "$@"'].join(' && ');
+  const args = ['-rmn', 'sh', '-c', script, 'sh', ...command];
+  return spawnSync('unshare', args, { cwd: root, encoding: 'utf8', timeout: 290_000 });
+}
+
+it('keeps the quorum and finds its members again while their names move, are gone, or are found late', (context) => {
+  const isThere = runApart('true').status === 0;
+  if (!isThere) context.skip('needs unshare, ip and mount, and the right to make a user namespace');
+  const run = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/server/peer-names/renumber.ts'));
+  expect(run, `${run.stderr}${run.stdout}`).toMatchObject({ status: 0, stderr: '' });
+  expect(run.stdout).toMatch(/^\d{3,} acknowledged writes, \d+ ids checked, 0 failed$/m);
+}, 300_000);

@@ -1,0 +1,111 @@
+// Clusters that are gone, or have lost the disks of a majority, and what comes back by the commands of the manual.
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readText } from '../../kit/project/project.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { ClusterUsers, type Ended, rollcall } from './cluster-users.ts';
+
+let directory: string;
+let cluster: ProcessCluster;
+let users: ClusterUsers | undefined;
+
+/** As the manual has it, with further arguments. */
+function typed(begin: string, ...args: readonly string[]): Promise<Ended> {
+  const lines = readText('docs/operating/disaster.md').split('\n');
+  const [line = ''] = lines.filter((each) => each.startsWith(`rollcall ${begin} `));
+  return rollcall(directory, ...line.split(' ').slice(1), ...args);
+}
+const containing = (text: string): string => expect.stringContaining(text) as string;
+const formerFoldersOf = (memberId: string): readonly string[] =>
+  readdirSync(cluster.dataDirectoryOf(memberId)).filter((name) => name.startsWith('former'));
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-recover-'));
+  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster.startAll();
+  await cluster.leader(60_000);
+  users = await ClusterUsers.of(cluster, 20);
+});
+
+afterEach(async () => {
+  users?.client.close();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+it('a cluster without a majority comes back from one member, and its clients go on', async () => {
+  const recover = (...args: readonly string[]): Promise<Ended> =>
+    rollcall(directory, 'cluster', 'recover', '--config', 'a.yaml', ...args);
+  await cluster.converged(60_000);
+
+  expect(await recover('--gone', 'b,c')).toMatchObject({ code: 6, said: containing('in use') });
+  await cluster.kill('a', 'SIGTERM');
+  expect(await recover()).toMatchObject({ code: 6, said: containing('a majority is there') });
+  await cluster.kill('b', 'SIGKILL');
+  await cluster.kill('c', 'SIGKILL');
+  const aside = join(directory, 'b-aside');
+  cpSync(cluster.dataDirectoryOf('b'), aside, { recursive: true });
+  for (const id of ['b', 'c']) rmSync(cluster.dataDirectoryOf(id), { recursive: true });
+  expect(await recover()).toMatchObject({ code: 6, said: containing('--gone b,c') });
+  const dry = await recover('--gone', 'b,c', '--dry-run');
+  expect(dry).toMatchObject({ code: 0, said: containing('a has 21 instances of 2 services') });
+  expect(formerFoldersOf('a')).toEqual([]);
+  const before = readdirSync(cluster.dataDirectoryOf('a')).filter((name) => !['lock', 'reserve'].includes(name));
+  expect(await typed('cluster recover')).toMatchObject({ code: 0, said: containing('made cluster') });
+  const [former = '', ...others] = formerFoldersOf('a');
+  expect(others).toEqual([]);
+  // Whole, so that an operator can move it back.
+  expect(readdirSync(join(cluster.dataDirectoryOf('a'), former)).toSorted()).toEqual(before.toSorted());
+
+  cluster.startAll();
+  await users?.goOn(20);
+
+  // A member of the former cluster returns with its data, and finds no other of its kind.
+  await cluster.kill('b', 'SIGKILL');
+  rmSync(cluster.dataDirectoryOf('b'), { recursive: true });
+  cpSync(aside, cluster.dataDirectoryOf('b'), { recursive: true });
+  cluster.start('b');
+  await waitFor('the former member to end', 60_000, () => Promise.resolve(!cluster.isRunning('b') || undefined));
+  expect(cluster.logTail('b')).toContain('was replaced by');
+  await users?.register('last');
+}, 300_000);
+
+it('a backup under load becomes a new cluster, and the clients of the old one go on', async () => {
+  let written = 0;
+  let saving = true;
+  const load = (async () => {
+    while (saving) {
+      await users?.register(`under-load-${written}`);
+      written += 1;
+    }
+  })();
+  await waitFor('some load', 10_000, () => Promise.resolve(written > 10 || undefined));
+  const acknowledged = written;
+  const saved = await rollcall(
+    directory,
+    '--server',
+    cluster.clientAddresses.join(','),
+    'snapshot',
+    'save',
+    'backup.rollcall',
+  );
+  saving = false;
+  await load;
+  expect(saved).toMatchObject({ code: 0, said: containing('saved') });
+
+  expect(await typed('snapshot restore')).toMatchObject({ code: 6, said: containing('in use') });
+  for (const id of ['a', 'b', 'c']) await cluster.kill(id, 'SIGKILL');
+  expect(await typed('snapshot restore')).toMatchObject({ code: 6, said: containing('holds data of member a') });
+  for (const id of ['a', 'b', 'c']) rmSync(cluster.dataDirectoryOf(id), { recursive: true });
+  expect(await typed('snapshot restore')).toMatchObject({ code: 0, said: containing('made cluster') });
+
+  cluster.startAll();
+  await cluster.leader(60_000);
+  const { instances } = (await users?.client.discover({ service: 'web' })) ?? { instances: [] };
+  expect(instances.length).toBeGreaterThanOrEqual(20 + acknowledged);
+  await users?.goOn(instances.length);
+  const [before = 0, now = 0] = (await users?.lockAgain()) ?? [];
+  expect(now).toBeGreaterThan(before);
+}, 300_000);

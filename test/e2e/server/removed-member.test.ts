@@ -1,0 +1,36 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+
+const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
+// A removed member stays for an election timeout: long enough here to see that nobody waits for its end.
+const slowElections = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 110\n';
+
+it('sends its sessions to other members as soon as it is removed', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-removed-'));
+  const cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
+  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  try {
+    cluster.startAll();
+    const leader = await cluster.leader(60_000);
+    const gone = cluster.members.find(({ id }) => id !== leader)?.id ?? '';
+    const streams = async (): Promise<number> => Number((await cluster.statusOf(gone))?.sessionStreams ?? Number.NaN);
+    for (let i = 0; i < 12; i++) {
+      await client.openSession({ ttlMs: 20_000 }).register({ service: 's', id: `${i}`, endpoints });
+    }
+    expect(await streams()).toBeGreaterThan(0);
+    await client.cluster.removeMember({ memberId: gone });
+    await waitFor('no session on the removed member', 50_000, async () => {
+      const left = await streams();
+      expect(cluster.isRunning(gone)).toBe(true);
+      return left === 0 ? true : undefined;
+    });
+  } finally {
+    client.close();
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+});

@@ -1,0 +1,48 @@
+// What a member that has just started says to calls that need the present feature level.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { must } from '../../../src/base/assert.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+
+const startMsMax = 60_000;
+let directory: string;
+let cluster: ProcessCluster;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-restarted-'));
+  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster.startAll();
+  await cluster.leader(startMsMax);
+}, startMsMax);
+
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+it('settings and drains never fail for good at a member that starts, nor in a new cluster', async () => {
+  const [member] = cluster.members;
+  const { id, client: port } = must(member, 'a member');
+  // The only address: nobody else can take the calls.
+  const client = new RollcallClient({ servers: `127.0.0.1:${port}`, callTimeoutMs: startMsMax });
+  try {
+    const change = async (i: number): Promise<void> => {
+      await client.config.put('web/limit', `${i}`);
+      await client.drain('web', { selector: { version: `${i % 9}` } });
+    };
+    await change(0);
+    await waitFor('the level', startMsMax, async () => {
+      return (await client.status()).featureLevel === supportedLevels.max || undefined;
+    });
+    await cluster.kill(id, 'SIGKILL');
+    cluster.start(id);
+    for (let i = 1; i < 20; i++) await change(i);
+    expect((await client.config.get('web/limit')).entry?.text).toBe('19');
+  } finally {
+    client.close();
+  }
+}, 120_000);

@@ -1,0 +1,121 @@
+// Real members of two versions: the older one is this build with the table of levels as it was before.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+
+const level = supportedLevels.max;
+
+/** Loaded before the program, and changes it as it is read. */
+const olderTable = `
+const fs = require('node:fs');
+const { readFileSync } = fs;
+fs.readFileSync = (path, ...options) => {
+  const content = readFileSync(path, ...options);
+  if (!String(path).endsWith('/dist/cli/member.cjs')) return content;
+  const newest = /(supportedLevels\\s*=\\s*\\{\\s*min:\\s*firstLevel,\\s*max:\\s*)\\d+/;
+  return Buffer.from(content.toString('latin1').replace(newest, '$11'), 'latin1');
+};
+`;
+
+/** For a busy machine. */
+const startMsMax = 60_000;
+
+let directory: string;
+let older: readonly string[];
+let cluster: ProcessCluster;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-upgrade-'));
+  const table = join(directory, 'older.cjs');
+  writeFileSync(table, olderTable);
+  older = ['--require', table];
+  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  for (const { id } of cluster.members) cluster.start(id, [], older);
+  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: startMsMax });
+  await cluster.leader(startMsMax);
+}, startMsMax);
+
+afterAll(async () => {
+  client.close();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+async function levels(): Promise<string> {
+  const statuses = await cluster.statuses();
+  return [...statuses].map(([id, { featureLevel }]) => `${id}:${featureLevel}`).join(' ');
+}
+
+/** Writes until it is told to end; what a client that retries sees is in what it returns. */
+async function writing(ended: () => boolean): Promise<{ readonly written: number; readonly failures: unknown[] }> {
+  const failures: unknown[] = [];
+  let written = 0;
+  while (!ended()) {
+    const endpoints = [{ name: 'grpc', protocol: 'grpc', address: '127.0.0.1', port: 1 }];
+    const instance = { service: 'web', id: `web-${written}`, endpoints };
+    await client.register({ instance, lifetime: { persistent: true } }).then(
+      () => written++,
+      (error: unknown) => failures.push(error),
+    );
+  }
+  return { written, failures };
+}
+
+/** Members of the older version would halt at the name. */
+function registerNewName(): Promise<unknown> {
+  const endpoints = [{ name: 'grpc', protocol: 'grpc', address: '127.0.0.1', port: 1 }];
+  return client.register({ instance: { service: 'billing_api', id: 'a', endpoints }, lifetime: { persistent: true } });
+}
+
+describe('a rolling upgrade of real members', () => {
+  it(
+    'fails no write, and raises the feature level once the last member is new',
+    async () => {
+      let done = false;
+      // A failure must end the writes too.
+      onTestFinished(() => void (done = true));
+      const work = writing(() => done);
+      for (const { id } of cluster.members) {
+        expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevel: 1, featureLevelMax: 1 });
+        await expect(registerNewName()).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'instance.service' });
+        await cluster.kill(id, 'SIGTERM');
+        cluster.start(id);
+        await cluster.whole(startMsMax);
+        expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevelMax: level });
+      }
+      const risen = `a:${level} b:${level} c:${level}`;
+      await waitFor('the level to rise', startMsMax, async () => ((await levels()) === risen ? true : undefined));
+      done = true;
+      await registerNewName();
+      const { written, failures } = await work;
+      expect(failures).toEqual([]);
+      expect(written).toBeGreaterThan(0);
+      const statuses = [...(await cluster.converged(startMsMax)).values()];
+      expect(statuses.map(({ instances }) => Number(instances))).toEqual([written + 1, written + 1, written + 1]);
+    },
+    4 * startMsMax,
+  );
+
+  it(
+    'leaves no way back: the older version says so, and ends',
+    async () => {
+      const [member] = cluster.members;
+      const id = member?.id ?? '';
+      await cluster.kill(id, 'SIGTERM');
+      cluster.start(id, [], older);
+      await waitFor('the older version to end', startMsMax, async () => (cluster.isRunning(id) ? undefined : true));
+      expect(cluster.logTail(id, 3)).toContain(
+        `the cluster writes feature level ${level}, this version supports level 1 alone: ` +
+          'start a newer version, that of the other members',
+      );
+      cluster.start(id);
+      await cluster.whole(startMsMax);
+    },
+    3 * startMsMax,
+  );
+});

@@ -1,0 +1,244 @@
+// A member writes its own backups when they are due, and never deletes a good one that it cannot replace.
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { FileError } from '../../../src/base/file-text.ts';
+import type { BackupPart } from '../../../src/replica/types.ts';
+import { BackupDirectory, type BackupDirectoryOptions } from '../../../src/server/backup-directory.ts';
+import { memberConfigOf } from '../../../src/server/config.ts';
+import type { LogLine } from '../../../src/server/replica-log.ts';
+import { ScheduledBackups } from '../../../src/server/scheduled-backups.ts';
+import { NodeDisk } from '../../../src/storage/node-disk.ts';
+import { runCommand } from '../../kit/processes/command.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { readText } from '../../kit/project/project.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const clusterId = '0123456789abcdef'.repeat(2);
+const dayMs = 86_400_000;
+const good = Buffer.from(readText('test/golden/backup-v1.hex').replace('backup ', '').trim(), 'hex');
+
+let root: string;
+let path: string;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'rollcall-backups-'));
+  path = join(root, 'backups');
+});
+
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+function directoryOf(options: Partial<BackupDirectoryOptions> = {}): BackupDirectory {
+  return new BackupDirectory({
+    path,
+    keep: 2,
+    memberId: 'a',
+    clusterId,
+    dataDirectory: join(root, 'data'),
+    ...options,
+  });
+}
+
+async function* partsOf(bytes: Uint8Array, expectedBytes = bytes.length): AsyncGenerator<BackupPart, void, undefined> {
+  yield { expectedBytes, data: bytes.subarray(0, 100) };
+  yield { expectedBytes: 0, data: bytes.subarray(100) };
+}
+
+const day = (n: number): number => Date.UTC(2026, 0, n, 3, 4, 5);
+const nameOf = (n: number): string => `a-2026010${n}T030405Z-${clusterId}.rollcall`;
+
+describe('the backups of a member', () => {
+  it('are whole files for their owner alone, of which the last ones are kept', async () => {
+    const directory = directoryOf();
+    expect(await directory.newestMs(day(9))).toBeUndefined();
+    for (const n of [1, 2, 3]) {
+      expect(await directory.write(day(n), partsOf(good))).toEqual({ file: join(path, nameOf(n)), bytes: good.length });
+    }
+    expect(readdirSync(path)).toEqual([nameOf(2), nameOf(3)]);
+    expect(readFileSync(join(path, nameOf(3)))).toEqual(good);
+    expect(statSync(join(path, nameOf(3))).mode & 0o777).toBe(0o600);
+    expect(await directory.newestMs(day(9))).toBe(day(3));
+  });
+
+  it('stay if a new one is damaged or breaks off', async () => {
+    const directory = directoryOf({ keep: 1 });
+    await directory.write(day(1), partsOf(good));
+    const damaged = Buffer.from(good);
+    damaged[good.length - 50] = (damaged[good.length - 50] ?? 0) ^ 1;
+    await expect(directory.write(day(2), partsOf(damaged))).rejects.toThrow('backup at byte');
+    const broken = async function* (): AsyncGenerator<BackupPart, void, undefined> {
+      yield { expectedBytes: good.length, data: good.subarray(0, 100) };
+      throw new RollcallError('NOT_SERVING', 'the member stops');
+    };
+    await expect(directory.write(day(2), broken())).rejects.toThrow('the member stops');
+    expect(readdirSync(path)).toEqual([nameOf(1)]);
+  });
+
+  it('are the only files that it touches, besides what a crash has left of one', async () => {
+    mkdirSync(path);
+    const others = [
+      'notes.txt',
+      `b-20260101T030405Z-${clusterId}.rollcall`,
+      `a-a-20260101T030405Z-${clusterId}.rollcall`,
+      `a-20260101T030405Z-${clusterId.replace('0', 'f')}.rollcall`,
+      `a-20261301T030405Z-${clusterId}.rollcall`,
+      `b-20260101T030405Z-${clusterId}.rollcall.part`,
+    ];
+    for (const name of [...others, `${nameOf(1)}.part`]) writeFileSync(join(path, name), 'x');
+    await directoryOf({ keep: 1 }).write(day(2), partsOf(good));
+    expect(readdirSync(path).toSorted()).toEqual([...others, nameOf(2)].toSorted());
+  });
+
+  it('outlive a clock that was ahead', async () => {
+    const directory = directoryOf({ keep: 1 });
+    await directory.write(day(5), partsOf(good));
+    expect(await directory.newestMs(day(2))).toBeUndefined();
+    await directory.write(day(2), partsOf(good));
+    expect(readdirSync(path)).toEqual([nameOf(2)]);
+  });
+
+  it('are not written if they, or the data, have no room', async () => {
+    const full = (directory: string) => async (each: string) =>
+      Object.assign(await NodeDisk.open(each), {
+        freeBytes: async () => (each === directory ? 1_000_000 : 9e9),
+        sizeBytes: async () => 8_000_000,
+      });
+    const data = join(root, 'data');
+    const writes = (openDisk: BackupDirectoryOptions['openDisk'], bytes?: number) =>
+      directoryOf(openDisk === undefined ? {} : { openDisk }).write(day(1), partsOf(good, bytes));
+    await expect(writes(full(path))).rejects.toThrow(`the disk of ${path} is nearly full`);
+    await expect(writes(full(data))).rejects.toThrow(`the disk of ${data} is nearly full`);
+    await expect(writes(full('none'), 9e9)).rejects.toThrow(`the disk of ${path} is nearly full`);
+    expect(readdirSync(path)).toEqual([]);
+    await writes(full('none'));
+    expect(existsSync(join(path, nameOf(1)))).toBe(true);
+  });
+});
+
+describe('a configuration is refused', () => {
+  const single = readText('cluster-configs/single.yaml');
+
+  it.each([
+    ['  every: 1d', '  every: 30', 'backup.every', /^is 30; write 1m to 7d, such as 6h$/],
+    ['  every: 1d', '  every: 30s', 'backup.every', /^is "30s"; write 1m to 7d/],
+    ['  keep: 7', '  keep: 0', 'backup.keep', /^is 0; write a whole number from 1 to 1000/],
+    ['  keep: 7', '  kept: 7', 'backup.kept', /^is not a configuration key; did you mean keep\?$/],
+    ['  directory: ""', '  directory: [x]', 'backup.directory', /^is a list; write the path of a directory/],
+  ])('with %s replaced by %s', (from, to, field, text) => {
+    const problems = (() => {
+      try {
+        return memberConfigOf(single.replace(from, to), 'm.yaml', root).warnings;
+      } catch (error) {
+        if (error instanceof FileError) return error.problems;
+        throw error;
+      }
+    })();
+    expect(problems).toMatchObject([{ field, text: expect.stringMatching(text) }]);
+  });
+});
+
+describe('the schedule', () => {
+  /** Lets promises of a few steps settle. */
+  const settled = () => new Promise((resolve) => setTimeout(resolve, 0));
+
+  async function scheduleOf(newestMs: (nowMs: number) => number | undefined, failures = 0) {
+    const clock = new ManualClock(day(9));
+    const written: number[] = [];
+    const lines: LogLine[] = [];
+    const newest: number[] = [];
+    const backups = new ScheduledBackups({
+      directory: {
+        newestMs: async (nowMs) => newestMs(nowMs),
+        write: async (timeMs) => {
+          if (failures-- > 0) throw new Error('the disk is nearly full');
+          written.push((timeMs - day(9)) / dayMs);
+          return { file: 'x', bytes: 1 };
+        },
+      },
+      everyMs: dayMs,
+      clock,
+      read: () => partsOf(good),
+      tell: (line) => lines.push(line),
+      onNewest: (timeMs) => newest.push(timeMs),
+    });
+    const pass = async (ms: number): Promise<void> => {
+      await settled();
+      clock.advance(ms);
+      await settled();
+    };
+    await pass(1);
+    return { backups, clock, lines, newest, pass, written: () => written.map((days) => Math.round(days * 100) / 100) };
+  }
+
+  it('begins at once without a backup, and goes on from the newest one after a restart', async () => {
+    const first = await scheduleOf(() => undefined);
+    expect(first.written()).toEqual([0]);
+    await first.pass(dayMs / 2);
+    expect(first.written()).toEqual([0]);
+    await first.pass(dayMs / 2);
+    expect(first.written()).toEqual([0, 1]);
+    await first.backups.stop();
+    const later = await scheduleOf((nowMs) => nowMs - dayMs / 4);
+    expect([later.written(), later.newest]).toEqual([[], [day(9) - dayMs / 4]]);
+    await later.pass(dayMs / 2);
+    expect(later.written()).toEqual([]);
+    await later.pass(dayMs / 4);
+    expect(later.written()).toEqual([0.75]);
+    await later.backups.stop();
+  });
+
+  it('says why a backup failed, tries again soon, and does not call it the newest', async () => {
+    const { backups, lines, newest, pass, written } = await scheduleOf(() => undefined, 1);
+    expect(lines.map(({ level, message }) => [level, message])).toEqual([
+      ['error', 'no backup was written: the disk is nearly full'],
+    ]);
+    expect([newest, written()]).toEqual([[], []]);
+    await pass(5 * 60_000);
+    expect([newest.length, written()]).toEqual([1, [0]]);
+    await backups.stop();
+    await pass(2 * dayMs);
+    expect(written()).toEqual([0]);
+  });
+});
+
+it('a member writes a backup by its configuration, and none after a restart before it is due', async () => {
+  const [member] = await planMembers(1);
+  const extraConfiguration = 'backup:\n  directory: kept/backups\n  every: 1h\n';
+  const cluster = new ProcessCluster({ directory: root, members: [must(member, 'member')], extraConfiguration });
+  /** When it was made, and the time between two. */
+  const lastBackup = () =>
+    waitFor('a backup', 30_000, async () => {
+      const page = await (await fetch(`http://127.0.0.1:${must(member, 'member').http}/metrics`)).text();
+      const values = [...page.matchAll(/^rollcall_backup_\w+ (.+)$/gm)].map(([, value]) => Number(value));
+      return values.includes(0) ? undefined : values;
+    });
+  try {
+    cluster.start('a');
+    await cluster.leader(30_000);
+    const [seconds = 0, intervalSeconds] = await lastBackup();
+    expect(intervalSeconds).toBe(3_600);
+    const files = readdirSync(join(root, 'kept/backups'));
+    expect(files).toEqual([expect.stringMatching(/^a-\d{8}T\d{6}Z-[0-9a-f]{32}\.rollcall$/)]);
+    const file = join(root, 'kept/backups', files[0] ?? '');
+    expect(await runCommand(['snapshot', 'verify', file, '--output', 'json'], 30_000)).toContain('"memberId":"a"');
+    await cluster.kill('a', 'SIGTERM');
+    cluster.start('a');
+    await cluster.leader(30_000);
+    expect(await lastBackup()).toEqual([Math.floor(seconds), 3_600]);
+    expect(readdirSync(join(root, 'kept/backups'))).toEqual(files);
+  } finally {
+    await cluster.stop();
+  }
+});

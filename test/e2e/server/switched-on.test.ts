@@ -1,0 +1,160 @@
+// What callers opened while everybody could do everything ends when rights are switched on.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { requests } from './requests.ts';
+
+const { v1 } = rollcall;
+const same = (bytes: Buffer): Buffer => bytes;
+const directory = mkdtempSync(join(tmpdir(), 'rollcall-switched-on-'));
+let cluster: ProcessCluster;
+/** Has a certificate. All others here use plaintext on the machine of the member, and are anonymous. */
+let admin: RollcallClient;
+let grpc: Client;
+let web: string;
+
+beforeAll(async () => {
+  const members = await planMembers(1, true);
+  const { configurations, client } = await makeTls(join(directory, 'tls'), members);
+  const administrators = 'auth: { administrators: [cert:example] }\n';
+  const extraConfiguration = new Map([...configurations].map(([id, lines]) => [id, `${administrators}${lines}`]));
+  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  cluster.startAll();
+  const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
+  admin = new RollcallClient({ servers: cluster.clientAddresses, tls, callTimeoutMs: 60_000 });
+  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 7 || undefined);
+  grpc = new Client(cluster.clientAddresses[0] ?? '', credentials.createInsecure());
+  web = `http://127.0.0.1:${members[0]?.web}/api/v1`;
+  await admin.lock('web');
+}, 120_000);
+
+afterAll(async () => {
+  grpc.close();
+  admin.close();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+interface Opened {
+  /** What its end says. */
+  readonly ended: Promise<string>;
+}
+
+function endOf(stream: NodeJS.EventEmitter): Opened {
+  const ended = new Promise<string>((resolve) => {
+    stream.on('error', ({ details }: ServiceError) => resolve(details)).on('end', () => resolve('no error'));
+  });
+  return { ended };
+}
+
+async function openStream(
+  path: string,
+  request: Uint8Array,
+  metadata: Metadata = new Metadata(),
+): Promise<Opened & { readonly first: Buffer; readonly send: () => void }> {
+  const stream = grpc.makeBidiStreamRequest(`/rollcall.v1.${path}`, same, same, metadata);
+  const opened = endOf(stream);
+  const send = (): void => void stream.write(Buffer.from(request));
+  send();
+  const first = await new Promise<Buffer>((resolve) => stream.once('data', resolve));
+  stream.resume();
+  return { ...opened, first, send };
+}
+
+/** Nothing happens on such a stream by itself. So it goes on to renew, and may only do so with the right to it. */
+async function openRenewals(): Promise<Opened> {
+  const { ended, send } = await openStream('Registry/KeepAlive', requests.KeepAlive);
+  const timer = setInterval(send, 200);
+  return { ended: ended.finally(() => clearInterval(timer)) };
+}
+
+async function openKeyWatch(): Promise<Opened> {
+  const request = Buffer.from(requests.ConfigWatch);
+  const stream = grpc.makeServerStreamRequest('/rollcall.v1.Config/Watch', same, same, request, new Metadata());
+  const opened = endOf(stream);
+  await new Promise((resolve) => stream.once('data', resolve));
+  stream.resume();
+  return opened;
+}
+
+/** Waits for a lock that the administrator holds. */
+async function openLockWait(): Promise<Opened> {
+  const own = new RollcallClient({ servers: cluster.clientAddresses });
+  const { leaseId } = await own.grantLease({ ttlMs: 60_000 });
+  own.close();
+  const request = Buffer.from(v1.LockRequest.encode({ name: 'web', leaseId }).finish());
+  const wait = (): Promise<string> =>
+    new Promise((resolve) => {
+      grpc.makeUnaryRequest('/rollcall.v1.Locks/Lock', same, same, request, new Metadata(), (error) => {
+        resolve(error?.details ?? 'no error');
+      });
+    });
+  // On a busy machine, the member may send a waiting caller away for a moment.
+  const ended = wait().then((end) => (end.startsWith('this member has lost contact') ? wait() : end));
+  await waitFor('the wait for the lock', 10_000, async () => {
+    const { locks } = await admin.listLocks();
+    return locks[0]?.waiters.length === 1 || undefined;
+  });
+  return { ended };
+}
+
+async function openEvents(path: string): Promise<Opened> {
+  const { body } = await fetch(`${web}/${path}`);
+  const texts = (body ?? new ReadableStream()).pipeThrough(new TextDecoderStream()).getReader();
+  await texts.read();
+  const readOn = async (): Promise<string> => {
+    for (let last = ''; ; ) {
+      const { done, value } = await texts.read();
+      if (done) return last;
+      last = value;
+    }
+  };
+  return { ended: readOn() };
+}
+
+const streams: Readonly<Record<string, () => Promise<Opened>>> = {
+  'watch of a service': () =>
+    openStream('Registry/Watch', v1.WatchRequest.encode({ create: { watchId: 1, service: 'web' } }).finish()),
+  session: () => openStream('Registry/Session', requests.Session),
+  'stream of renewals': openRenewals,
+  'watch of keys': openKeyWatch,
+  'wait for a lock': openLockWait,
+  'watch of a service by events': () => openEvents('registry/watch?service=web'),
+  'watch of keys by events': () => openEvents('config/watch?prefix=web'),
+  'watch of all services by events': () => openEvents('traffic/watch-services'),
+};
+
+describe.each(['off', 'trial'] as const)('while enforcement is %s, without a right to it', (enforcement) => {
+  const opened = new Map<string, Opened>();
+
+  beforeAll(async () => {
+    await admin.access.enforce(enforcement);
+    for (const [name, open] of Object.entries(streams)) opened.set(name, await open());
+    await admin.access.enforce('on');
+  });
+
+  it.each(Object.keys(streams))('a %s that was opened ends when rights are switched on', async (name) => {
+    expect(await opened.get(name)?.ended).toMatch(/rights of anonymous have changed|without a credential nobody may/);
+  });
+});
+
+it('a session of another identity that was taken over on trial ends when rights are switched on', async () => {
+  const rules = [{ service: 'web', verbs: ['register'] as const }];
+  await admin.access.putRole({ name: 'everybody', rules, identities: ['anonymous'] });
+  await admin.access.enforce('trial');
+  const { token } = await admin.access.createToken({ name: 'owner' });
+  const owner = new Metadata();
+  owner.set('authorization', `Bearer ${token}`);
+  const { first } = await openStream('Registry/Session', requests.Session, owner);
+  const sessionId = v1.SessionResponse.decode(first).opened?.sessionId ?? 0;
+  const resumed = v1.SessionRequest.encode({ open: { sessionId, attachment: 2 } }).finish();
+  const { ended } = await openStream('Registry/Session', resumed);
+  await admin.access.enforce('on');
+  expect(await ended).toMatch(/rights of anonymous have changed/);
+});

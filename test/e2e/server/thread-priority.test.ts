@@ -1,0 +1,55 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { describe, expect, it } from 'vitest';
+import { consensusNice, priorityText } from '../../../src/server/thread-priority.ts';
+import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+
+/** Nice value of a thread, by the system. */
+const niceOf = (thread: string): number =>
+  Number(readFileSync(`${thread}/stat`, 'utf8').split(') ')[1]?.split(' ')[16]);
+const nice = (): number => niceOf('/proc/thread-self');
+
+describe.runIf(process.platform === 'linux')('the priority of the consensus thread', () => {
+  it('is raised for that thread alone, or left as it was', async () => {
+    const before = nice();
+    const url = new URL('../../../src/server/thread-priority.ts', import.meta.url).href;
+    const source = `
+      import('tsx/esm/api').then(async ({ register }) => {
+        register();
+        const { raiseThreadPriority } = await import(${JSON.stringify(url)});
+        const raised = raiseThreadPriority();
+        const stat = require('node:fs').readFileSync('/proc/thread-self/stat', 'utf8');
+        require('node:worker_threads').parentPort.postMessage([raised, Number(stat.split(') ')[1].split(' ')[16])]);
+      });`;
+    const worker = new Worker(source, { eval: true });
+    const [raised, niceThere] = await new Promise<[boolean, number]>((resolve, reject) => {
+      worker.once('message', resolve);
+      worker.once('error', reject);
+    });
+    await worker.terminate();
+    // CAP_SYS_NICE, bit 23 of what this process may do.
+    const capabilities = /CapEff:\s*([0-9a-f]+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
+    if ((BigInt(`0x${capabilities}`) >> 23n) % 2n === 1n) expect(raised).toBe(true);
+    expect([niceThere, nice()]).toEqual([raised ? consensusNice : before, before]);
+  });
+
+  it('stands in the log of the member as the system has it', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'rollcall-priority-'));
+    const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+    try {
+      cluster.start('a');
+      await cluster.leader(50_000);
+      const threads = `/proc/${cluster.pidOf('a')}/task`;
+      const isRaised = readdirSync(threads).some((id) => niceOf(join(threads, id)) === consensusNice);
+      const lines = readFileSync(cluster.logFileOf('a'), 'utf8').trimEnd().split('\n');
+      const messages = lines.map((line) => (JSON.parse(line) as { readonly msg: string }).msg);
+      expect(messages).toContain(priorityText(isRaised));
+      expect(messages).not.toContain(priorityText(!isRaised));
+    } finally {
+      await cluster.stop();
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+});

@@ -1,0 +1,61 @@
+import { Client, type ClientDuplexStream, credentials } from '@grpc/grpc-js';
+import { afterEach, expect, inject, it } from 'vitest';
+import { WireReader } from '../../../src/base/wire-reader.ts';
+import { WireWriter } from '../../../src/base/wire-writer.ts';
+
+// A time in nanoseconds, and the largest there is.
+const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
+
+type Stream = ClientDuplexStream<Buffer, Buffer>;
+const same = (bytes: Buffer): Buffer => bytes;
+const writer = new WireWriter();
+let client: Client | undefined;
+let stream: Stream | undefined;
+afterEach(() => {
+  stream?.cancel();
+  client?.close();
+});
+
+/** Resolves with the messages that come, one after the other. */
+function open(method: 'Session' | 'Watch'): AsyncIterator<Buffer> {
+  client = new Client(inject('members').split(',')[0] ?? '', credentials.createInsecure());
+  stream = client.makeBidiStreamRequest(`/rollcall.v1.Registry/${method}`, same, same);
+  return stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
+}
+
+const send = (): unknown => stream?.write(Buffer.from(writer.finish()));
+
+/** The first field of the message, or of the one within it that has the number `inner`. */
+function firstOf(message: Buffer, inner?: number): number | bigint {
+  let reader = new WireReader(message);
+  reader.next();
+  if (inner !== undefined) {
+    expect(reader.field).toBe(inner);
+    reader = reader.message();
+    reader.next();
+  }
+  expect(reader.field).toBe(1);
+  return reader.uint64();
+}
+
+it.each(ids)('a session returns ping_id %s as it is', async (id) => {
+  const answers = open('Session');
+  writer.beginMessage(1).uint(2, 5_000).endMessage();
+  send();
+  await answers.next();
+  writer.beginMessage(3).uint64(1, id).endMessage();
+  send();
+  expect(firstOf((await answers.next()).value as Buffer, 3)).toBe(id);
+});
+
+it.each(ids)('a watch has watch_id %s in its responses, and is ended by it', async (id) => {
+  const answers = open('Watch');
+  writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').endMessage();
+  send();
+  expect(firstOf((await answers.next()).value as Buffer)).toBe(id);
+  writer.beginMessage(2).uint64(1, id).endMessage();
+  send();
+  stream?.end();
+  expect(firstOf((await answers.next()).value as Buffer)).toBe(id);
+  expect((await answers.next()).done).toBe(true);
+});

@@ -1,0 +1,84 @@
+// The test kit as the package has it, in programs of users. It runs what is in dist/.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { root } from '../../kit/project/project.ts';
+
+/** For the temporary files of the programs. */
+const folder = mkdtempSync(join(tmpdir(), 'rollcall-programs-'));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+const program = `
+  const registry = await startRegistry();
+  const client = new RollcallClient({ servers: registry.address });
+  const instance = { service: 'web', endpoints: [{ port: 8080 }] };
+  const { id } = await client.register({ instance, lifetime: { ttlMs: 60_000 } });
+  const found = async () => (await client.discover({ service: 'web' })).instances.map((each) => each.id);
+  const before = await found();
+  await registry.expire({ service: 'web', id });
+  console.log(JSON.stringify([before, await found()]));
+  client.close();
+  await registry.stop();
+`;
+const programs = {
+  module: `
+    import { RollcallClient } from 'rollcall';
+    import { startRegistry } from 'rollcall/testkit';
+    ${program}`,
+  commonjs: `
+    const { RollcallClient } = require('rollcall');
+    const { startRegistry } = require('rollcall/testkit');
+    void (async () => { ${program} })();`,
+};
+
+function outcomeOf(type: keyof typeof programs, text: string): object {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [`--input-type=${type}`, '--eval', text], {
+    cwd: root,
+    env: { ...process.env, TMPDIR: folder },
+    encoding: 'utf8',
+    timeout: 60_000,
+  });
+  return { status, stdout, stderr };
+}
+
+it.each(['module', 'commonjs'] as const)(
+  'a program of type %s ends by itself, and nothing of the registry is left',
+  (type) => {
+    const stdout = '[["127.0.0.1:8080"],[]]\n';
+    expect(outcomeOf(type, programs[type])).toEqual({ status: 0, stdout, stderr: '' });
+    expect(readdirSync(folder)).toEqual([]);
+  },
+);
+
+it('a program that exits without a stop leaves no data either', () => {
+  const text = "import { startRegistry } from 'rollcall/testkit'; await startRegistry(); process.exit(3);";
+  expect(outcomeOf('module', text)).toEqual({ status: 3, stdout: '', stderr: '' });
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+it('a registry that cannot write any more breaks its connections, and says why when it is stopped', () => {
+  const text = `
+    import { readdirSync, rmSync } from 'node:fs';
+    import { RollcallClient } from 'rollcall';
+    import { startRegistry } from 'rollcall/testkit';
+    const registry = await startRegistry();
+    const [data] = readdirSync(${JSON.stringify(folder)}).filter((name) => name.startsWith('rollcall-testkit-'));
+    if (data === undefined) throw new Error('the registry has no data');
+    rmSync(${JSON.stringify(folder)} + '/' + data + '/log', { recursive: true });
+    // The writes before the failure must not time out on a busy machine.
+    const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 15_000 });
+    const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
+    let code;
+    // The log goes on to its next file after 4 MiB.
+    for (let i = 0; i < 20 && code === undefined; i++) {
+      const metadata = { a: String(i).padEnd(8_000) };
+      const instances = Array.from({ length: 100 }, (_, n) => ({ service: 'web', id: String(n), endpoints, metadata }));
+      await client.batchRegister({ instances, lifetime: { persistent: true } }).catch((error) => (code = error.code));
+    }
+    client.close();
+    const failure = await registry.stop().catch((error) => error);
+    console.log(code, failure?.message.includes('could not open: ENOENT'));`;
+  expect(outcomeOf('module', text)).toEqual({ status: 0, stdout: 'UNAVAILABLE true\n', stderr: '' });
+});

@@ -1,0 +1,76 @@
+// Members that prove themselves by certificates. The conformance suite runs over TLS as well.
+import { afterEach, expect, it } from 'vitest';
+import { certifies } from '../../../src/base/member-ids.ts';
+import { transportSuite } from '../../kit/support/conformance/transport-suite.ts';
+import { tlsFor } from '../../kit/support/transport/certificates.ts';
+import { Member } from '../../kit/support/transport/member.ts';
+import { grpcTwin, type TransportTwin } from '../../kit/support/transport/twins.ts';
+
+const tlsOf = await tlsFor('abcdefghijklmnopqrstuvwxyz'.split(''));
+transportSuite('gRPC with TLS', () => grpcTwin(tlsOf), true);
+
+let members: Member[] = [];
+afterEach(async () => {
+  await Promise.all(members.map(({ transport }) => transport.stop(0)));
+  members = [];
+});
+
+async function started(twin: TransportTwin, ...names: string[]): Promise<Member[]> {
+  members = await Promise.all(names.map((name) => new Member(twin, name).start()));
+  for (const member of members) member.join(members.filter((other) => other !== member));
+  return members;
+}
+
+it('a member with the certificate of another is refused, and not spoken to', async () => {
+  const twin = grpcTwin((name) => tlsOf(name === 'c' ? 'b' : name));
+  const [a, c] = await started(twin, 'a', 'c');
+  if (a === undefined || c === undefined) throw new Error('no members');
+  await twin.until('both to fail', () => a.reasons(c).length > 0 && c.reasons(a).length > 0);
+  expect(a.reasons(c).join()).toContain('that of member b');
+  expect(c.reasons(a).join()).toContain('wrong-certificate');
+  expect([a.isConnected(c), c.isConnected(a)]).toEqual([false, false]);
+});
+
+it('the certificate of a member counts for it after the loss of its directory, and for nobody else', async () => {
+  const again = 'c.0a0a0a0a';
+  const twin = grpcTwin((name) => tlsOf(name === again ? 'c' : name));
+  const [a, c] = await started(twin, 'a', again);
+  if (a === undefined || c === undefined) throw new Error('no members');
+  await twin.until('both to connect', () => a.isConnected(c) && c.isConnected(a));
+  expect([certifies('c', 'c'), certifies('c', again), certifies('b', again), certifies(again, 'c')]).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
+});
+
+it('a member of another authority, or without TLS, is refused', async () => {
+  const strangers = await tlsFor(['c']);
+  for (const other of [strangers, undefined]) {
+    const plain = grpcTwin();
+    const twin = grpcTwin(tlsOf);
+    const a = new Member(twin, 'a');
+    const c = new Member(other === undefined ? plain : grpcTwin(other), 'c');
+    members = [a, c];
+    await Promise.all([a.start(), c.start()]);
+    a.join([c]);
+    c.join([a]);
+    await twin.until('both to fail', () => a.reasons(c).length > 0 && c.reasons(a).length > 0);
+    expect([a.isConnected(c), c.isConnected(a)]).toEqual([false, false]);
+    await Promise.all([a.transport.stop(0), c.transport.stop(0)]);
+  }
+});
+
+it('members with and without TLS speak to each other where plaintext is allowed', async () => {
+  const lenient = await tlsFor(['a'], true);
+  const twin = grpcTwin(lenient);
+  const a = new Member(twin, 'a');
+  const b = new Member(grpcTwin(), 'b');
+  members = [a, b];
+  await Promise.all([a.start(), b.start()]);
+  a.join([b]);
+  b.join([a]);
+  await twin.until('both to connect', () => a.isConnected(b) && b.isConnected(a));
+  expect([a.isConnected(b), b.isConnected(a)]).toEqual([true, true]);
+});

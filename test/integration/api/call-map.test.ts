@@ -1,0 +1,112 @@
+import { describe, expect, it } from 'vitest';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import type { CallDigest } from '../../../src/api/map-types.ts';
+import { parseReportCalls } from '../../../src/api/parse-map.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { renderGetMap } from '../../../src/grpc/render-traffic.ts';
+import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
+
+const { v1 } = rollcall;
+
+function digest(service: string, figures: Partial<CallDigest> = {}): CallDigest {
+  return { target: `default/${service}`, calls: 0, errors: 0, totalUs: 0, slowestUs: 0, ...figures };
+}
+
+function open(level = 8) {
+  const double = new TrafficDouble({ level });
+  const { api, replica } = double;
+  const report = (port: number, name: string, digests: readonly CallDigest[], intervalMs = 5_000) =>
+    api.reportCalls({ name: name && `default/${name}`, intervalMs, digests }, { ...caller, origin: `host:${port}` });
+  const map = (service = '') => {
+    replica.clock.advance(1_000);
+    return api.getMap({ namespace: 'default', service }, caller);
+  };
+  return { double, map, report, clock: replica.clock };
+}
+
+const many = (count: number, from = 0): CallDigest[] =>
+  Array.from({ length: count }, (_, i) => digest(`s${from + i}`, { calls: 1 }));
+
+describe('the map', () => {
+  it('adds up the last report of each program', async () => {
+    const { map, report } = open();
+    await report(1, 'shop', [digest('pay', { calls: 999 })]);
+    await report(1, 'shop', [digest('pay', { calls: 10, errors: 5, totalUs: 10_000, slowestUs: 3_000 })]);
+    await report(2, 'shop', [digest('pay', { calls: 60, totalUs: 300_000, slowestUs: 9_000 })], 10_000);
+    await report(3, '', [digest('cart')]);
+    const sums = { programs: 2, callsPerMinute: 480, errorsPerMinute: 60, meanUs: 4_000, slowestUs: 9_000 };
+    expect((await map()).arrows).toMatchObject([
+      { caller: 'default/shop', identity: '', target: 'default/pay', ...sums },
+      { caller: '', identity: 'cert:op', target: 'default/cart', programs: 1, reporting: 1, callsPerMinute: 0 },
+    ]);
+    for (const name of ['shop', 'pay']) expect((await map(name)).arrows).toMatchObject([{ target: 'default/pay' }]);
+  });
+
+  it('forgets a program that reports no more', async () => {
+    const { clock, map, report } = open();
+    expect(await report(1, 'shop', [digest('pay')])).toBe(apiBounds.mapReportMsMin);
+    clock.advance(apiBounds.mapReportMsMin);
+    expect((await map()).arrows).toHaveLength(1);
+    clock.advance(5_000);
+    expect((await map()).arrows).toEqual([]);
+  });
+
+  it('lets many programs report less often', async () => {
+    const { report } = open();
+    const programs = 10 * apiBounds.mapReportsPerSecond;
+    for (let port = 0; port < programs; port++) await report(port, 'shop', [digest('pay')]);
+    expect(await report(programs, 'shop', [digest('pay')])).toBe(10_000);
+  });
+
+  it('keeps a bounded number of digests, and shows the arrows with errors first', async () => {
+    const { clock, map, report } = open();
+    const { mapArrowsMax, mapDigestsMax, mapDigestsPerReportMax: each } = apiBounds;
+    await report(0, 'zoo', [digest('sick', { calls: 1, errors: 1 }), ...many(each - 1)]);
+    for (let port = 1; port < mapDigestsMax / each; port++) await report(port, `c${port % 11}`, many(each));
+    await expect(report(-1, 'shop', many(1))).rejects.toMatchObject({ reason: 'OVERLOADED' });
+    const { arrows, truncated } = await map();
+    expect([arrows.length, truncated]).toEqual([mapArrowsMax, true]);
+    expect(arrows.map(({ target }) => target)).toContain('default/sick');
+    clock.advance(10_000);
+    await report(-1, 'shop', many(1));
+  });
+
+  it('can be answered whatever numbers clients report', async () => {
+    const { map, report } = open();
+    const largest = { calls: 2 ** 32 - 1, errors: 2 ** 32 - 1, totalUs: 2 ** 53 - 1, slowestUs: 2 ** 53 - 1 };
+    const digests = [digest('pay', largest), digest('cart', { ...largest, calls: 1, errors: 0 })];
+    for (let port = 0; port < 100; port++) await report(port, 'shop', digests, 1);
+    const { arrows } = v1.GetMapResponse.decode(renderGetMap(await map()));
+    expect(arrows).toMatchObject([{ meanUs: 2 ** 53 - 1 }, { callsPerMinute: 2 ** 53 - 1 }]);
+  });
+
+  it('remembers a bounded number of connections that renew', async () => {
+    const { double, map } = open();
+    const lifetime = { kind: 'ttl', ttlMs: 60_000 } as const;
+    double.register('web-1', {}, lifetime);
+    double.callers.addFollowers(() => [{ identity: 'anonymous', origin: 'host:0', target: 'default/pay' }]);
+    const renew = (port: number) => double.callers.renewed({ actor: 'anonymous', origin: `host:${port}` }, 1);
+    for (let port = 0; port < apiBounds.mapRenewersMax; port++) renew(port);
+    expect((await map()).arrows).toMatchObject([{ caller: 'default/web', reporting: 0 }]);
+    renew(-1);
+    expect((await map()).arrows).toMatchObject([{ caller: '' }]);
+    renew(0);
+    double.replica.clock.advance(lifetime.ttlMs);
+    expect((await map()).arrows).toMatchObject([{ caller: '' }]);
+  });
+
+  it('is not asked of members that do not know it', async () => {
+    await expect(open(7).map()).rejects.toThrow('needs feature level 8');
+  });
+});
+
+it.each<[rollcall.v1.ReportCallsRequest.$Properties, string]>([
+  [{ intervalMs: 0 }, 'interval_ms'],
+  [{ service: 'No Name' }, 'service'],
+  [{ digests: [{}] }, 'digests[0].service'],
+  [{ digests: [{ service: 'a' }, { service: 'a', namespace: 'default' }] }, 'digests[1].service'],
+  [{ digests: [{ service: 'a', calls: 1, errors: 2 }] }, 'digests[0].errors'],
+])('a report with %j is refused for %s', (request, field) => {
+  const bytes = v1.ReportCallsRequest.encode({ intervalMs: 1, ...request }).finish();
+  expect(() => parseReportCalls(bytes)).toThrow(expect.objectContaining({ message: expect.stringContaining(field) }));
+});

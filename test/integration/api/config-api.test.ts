@@ -1,0 +1,137 @@
+// Configuration as programs use it: a client and a real member in this process.
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ConfigChange } from '../../../src/client/config/config-types.ts';
+import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+
+let registry: TestRegistry;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: registry.address });
+  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 7 || undefined);
+});
+
+afterAll(async () => {
+  client.close();
+  await registry.stop();
+});
+
+describe('a key', () => {
+  it('has a value with versions, and who made them', async () => {
+    const { config } = client;
+    expect(await config.put('web/timeout', '5s', { reason: 'slow disks' })).toMatchObject({
+      version: 1,
+      changed: true,
+    });
+    expect(await config.put('web/timeout', '5s')).toMatchObject({ version: 1, changed: false });
+    await config.put('web/timeout', '9s');
+    const { entry } = await config.get('web/timeout');
+    expect(entry).toMatchObject({ text: '9s', version: 2, identity: 'anonymous', deleted: false });
+    const { entries } = await config.history('web/timeout');
+    expect(entries.map(({ reason, text, version }) => [version, text, reason])).toEqual([
+      [2, '9s', ''],
+      [1, '5s', 'slow disks'],
+    ]);
+  });
+
+  it('shows all its versions, also those that need several answers', async () => {
+    const { config } = client;
+    for (const text of ['a', 'b', 'c', 'd', 'e']) await config.put('large', text.repeat(400 * 1024));
+    const { entries } = await config.history('large');
+    expect(entries.map(({ text, version }) => [version, text[0]])).toEqual([
+      [5, 'e'],
+      [4, 'd'],
+      [3, 'c'],
+      [2, 'b'],
+      [1, 'a'],
+    ]);
+  });
+
+  it('is written only under its conditions', async () => {
+    const { config } = client;
+    await config.put('conditions', 'a', { ifAbsent: true });
+    await expect(config.put('conditions', 'b', { ifAbsent: true })).rejects.toMatchObject({
+      reason: 'ALREADY_REGISTERED',
+    });
+    await expect(config.put('conditions', 'b', { ifVersion: 7 })).rejects.toMatchObject({
+      reason: 'CHANGED_MEANWHILE',
+      message: 'conditions is at version 1, not at version 7; read it again',
+    });
+    expect(await config.put('conditions', 'b', { ifVersion: 1 })).toMatchObject({ version: 2 });
+  });
+
+  it('comes back after it was deleted', async () => {
+    const { config } = client;
+    await config.put('precious', 'gold');
+    expect(await config.delete('precious')).toMatchObject({ existed: true });
+    expect((await config.get('precious')).entry).toBeUndefined();
+    expect(await config.delete('precious')).toMatchObject({ existed: false });
+    expect(await config.rollback('precious')).toMatchObject({ version: 3 });
+    expect((await config.get('precious')).entry?.text).toBe('gold');
+  });
+
+  it('goes back to an earlier version, and to none that is unknown', async () => {
+    const { config } = client;
+    for (const value of ['1', '2', '3']) await config.put('steps', value);
+    expect(await config.rollback('steps')).toMatchObject({ version: 4 });
+    expect((await config.get('steps')).entry?.text).toBe('2');
+    await config.rollback('steps', { toVersion: 1 });
+    expect((await config.get('steps')).entry?.text).toBe('1');
+    await expect(config.rollback('steps', { toVersion: 99 })).rejects.toThrow('known are 5, 4, 3, 2, 1');
+  });
+});
+
+it('a transaction makes one of two lists of changes, as its comparisons say', async () => {
+  const { config } = client;
+  await config.put('a', '1');
+  const swap = {
+    compare: { a: 1, b: 0 },
+    then: [{ put: 'b', value: '1' }, { delete: 'a' }],
+    otherwise: [{ delete: 'b' }],
+  };
+  expect(await config.txn(swap)).toMatchObject({ succeeded: true, versions: [1, 2] });
+  expect(await config.txn(swap)).toMatchObject({ succeeded: false, versions: [2] });
+  const { entries } = await config.list({ prefix: 'a' });
+  expect(entries).toEqual([]);
+});
+
+it('a list has all keys of a prefix in order, whatever their size is', async () => {
+  const { config } = client;
+  const value = Buffer.alloc(500_000, 'x');
+  const keys = Array.from({ length: 12 }, (_, i) => `large/${String.fromCharCode(97 + i)}`);
+  for (const key of keys) await config.put(key, value);
+  const { entries } = await config.list({ prefix: 'large/' });
+  expect(entries.map(({ key }) => key)).toEqual(keys);
+  expect(entries.every((entry) => entry.value.length === value.length)).toBe(true);
+});
+
+it('a watch with an invalid prefix is refused, and the member goes on', async () => {
+  await expect(client.config.watch({ prefix: 'a b' }).next()).rejects.toMatchObject({ reason: 'INVALID_FIELD' });
+  expect(await client.config.put('after', '1')).toMatchObject({ version: 1 });
+});
+
+it('a watch has every key at first, then each change, and goes on after an outage', async () => {
+  const { config } = client;
+  await config.put('watched/a', '1');
+  const watch = config.watch({ prefix: 'watched/' });
+  const next = async (): Promise<ConfigChange> => {
+    const { value } = await watch.next();
+    if (value === undefined) throw new Error('the watch has ended');
+    return value as ConfigChange;
+  };
+  expect([...(await next()).entries.keys()]).toEqual(['watched/a']);
+  await config.put('watched/b', '2');
+  expect((await next()).changed).toMatchObject([{ key: 'watched/b', text: '2' }]);
+  registry.disconnect();
+  const other = new RollcallClient({ servers: registry.address });
+  registry.reconnect();
+  await other.config.delete('watched/a');
+  other.close();
+  const change = await next();
+  expect(change.changed).toMatchObject([{ key: 'watched/a', deleted: true }]);
+  expect([...change.entries.keys()]).toEqual(['watched/b']);
+  await watch.return?.();
+});

@@ -1,0 +1,177 @@
+import { describe, expect, it } from 'vitest';
+import { Admission } from '../../../src/api/admission.ts';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import { fittingPage } from '../../../src/api/list-watchers.ts';
+import { parseExplain, parseListWatchers } from '../../../src/api/parse-traffic.ts';
+import { ClusterView } from '../../../src/api/cluster-view.ts';
+import { LocalCallers } from '../../../src/api/local-callers.ts';
+import { noRemotes } from '../../../src/api/remote-types.ts';
+import { ServiceView } from '../../../src/api/service-view.ts';
+import { ReplicatedTrafficApi } from '../../../src/api/traffic-api.ts';
+import type { ListWatchersAnswer } from '../../../src/api/traffic-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { renderListWatchers } from '../../../src/grpc/render-traffic.ts';
+import { nameOf } from '../../../src/watch/view-reader.ts';
+import type { WatchSpec, WatchStream } from '../../../src/watch/types.ts';
+import { WatchHub } from '../../../src/watch/watch-hub.ts';
+import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
+import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const { v1 } = rollcall;
+const plain: WatchSpec = {
+  watchId: 1,
+  namespace: 'default',
+  service: 's',
+  servicePrefix: '',
+  matcher: matchAll,
+  resumeRevision: 0,
+  once: false,
+  progressIntervalMs: 0,
+  linearizable: false,
+};
+
+function watch(hub: WatchHub, identity: string, spec: Partial<WatchSpec> = {}): WatchStream {
+  const stream = hub.open({ send: () => true }, { identity, origin: '10.0.0.1:9' });
+  stream.create({ ...plain, ...spec });
+  return stream;
+}
+
+/** A cluster in memory with the use cases of Traffic on each member. The checks of each find a failure. */
+async function startCluster() {
+  const cluster = new MemoryCluster();
+  await cluster.startAll();
+  const leader = await cluster.leader();
+  const members = cluster.members.map(({ id }) => {
+    const replica = cluster.replica(id);
+    const { clock, random } = cluster;
+    const hub = new WatchHub({
+      state: () => replica.state,
+      clock,
+      memberId: id,
+      clusterId: () => replica.clusterId,
+      ageMs: () => 0,
+    });
+    replica.onApplied((turn) => hub.applied(turn));
+    const checks = {
+      checksOf: (_namespace: string, _service: string, ids: readonly string[]) =>
+        ids.map((one) => ({ id: one, ageMs: 5, failure: id === 'a' ? 2 : 0, refused: '' })),
+    };
+    const reports = { report: () => Promise.reject(new Error('no reports here')) };
+    const view = new ServiceView({ replica });
+    const clusters = new ClusterView({
+      view,
+      replica,
+      remotes: noRemotes,
+      clock: new ManualClock(),
+      clusterName: 'dc1',
+    });
+    const api = new ReplicatedTrafficApi({
+      replica,
+      hub,
+      view,
+      clusters,
+      admission: new Admission(),
+      random,
+      checks,
+      reports,
+      clock: new ManualClock(),
+      callers: new LocalCallers({
+        state: () => replica.state,
+        clock: new ManualClock(),
+        access: undefined,
+        sessions: () => [],
+      }),
+    });
+    return { id, hub, api };
+  });
+  const memberOf = (id: string) =>
+    must(
+      members.find((member) => member.id === id),
+      id,
+    );
+  return { cluster, leader, memberOf };
+}
+
+function list(api: ReplicatedTrafficApi, wish: rollcall.v1.ListWatchersRequest.$Properties = {}) {
+  const bytes = v1.ListWatchersRequest.encode({ service: 's', ...wish }).finish();
+  return api.listWatchers(parseListWatchers(bytes), caller);
+}
+
+/** `member identity revision` of each. */
+function printed({ watchers }: ListWatchersAnswer): string[] {
+  return watchers.map((one) => `${one.member} ${one.identity} ${one.acknowledgedRevision}`);
+}
+
+describe('ListWatchers', () => {
+  it('names the watchers of all members with what they have acknowledged, and members that are silent', async () => {
+    const { cluster, leader, memberOf } = await startCluster();
+    await cluster.outcome(cluster.register('a', 'i1'));
+    await cluster.run(500);
+    const first = watch(memberOf('a').hub, 'cert:web');
+    watch(memberOf('b').hub, 'token:db', { service: '', servicePrefix: '' });
+    watch(memberOf('c').hub, 'cert:other', { service: 'other' });
+    await cluster.run(100);
+    first.ack(1, 1);
+    const all = await cluster.outcome(list(memberOf('c').api));
+    expect(printed(all)).toEqual(['a cert:web 1', 'b token:db 0']);
+    expect(all).toMatchObject({ silentMembers: [], watchers: [{ origin: '10.0.0.1:9' }, {}], header: { revision: 1 } });
+    expect(printed(await cluster.outcome(list(memberOf('c').api, { behindRevision: 1 })))).toEqual(['b token:db 0']);
+    const [silent = '', asked = ''] = ['a', 'b', 'c'].filter((id) => id !== leader);
+    cluster.crash(silent);
+    await cluster.run(3_000);
+    expect(await cluster.outcome(list(memberOf(asked).api))).toMatchObject({ silentMembers: [silent] });
+    await cluster.stop();
+  });
+
+  it('has at most watchersPerMemberMax of a member, those that lag', async () => {
+    const { api, replica } = new TrafficDouble();
+    const { watchersPerMemberMax } = apiBounds;
+    replica.driver.register('s', 'i1');
+    replica.hub.applied(replica.driver.takeTurn());
+    const streams = Array.from({ length: watchersPerMemberMax + 1 }, (_, i) => watch(replica.hub, `cert:${i}`));
+    streams[0]?.ack(1, 1);
+    const { watchers } = await list(api);
+    expect(watchers).toHaveLength(watchersPerMemberMax);
+    expect(watchers.some(({ identity }) => identity === 'cert:0')).toBe(false);
+  });
+});
+
+it('Explain gathers what all members know: ages of leases from the leader, checks from those that check', async () => {
+  const { cluster, leader, memberOf } = await startCluster();
+  const name = { namespace: 'default', service: 's', id: 'i1' };
+  const spec = v1.InstanceSpec.encode(name).finish();
+  const lifetime = { kind: 'ttl', ttlMs: 60_000 } as const;
+  await cluster.outcome(
+    cluster.execute('a', { kind: 'register', name, spec, lifetime, ifAbsent: false, ifIncarnation: 0 }),
+  );
+  await cluster.run(10_000);
+  const follower = ['a', 'b', 'c'].find((id) => id !== leader) ?? '';
+  const request = parseExplain(v1.ExplainRequest.encode({ service: 's' }).finish());
+  const { instances } = await cluster.outcome(memberOf(follower).api.explain(request, caller));
+  expect(instances.map(({ view }) => nameOf(view).id)).toEqual(['i1']);
+  expect(instances[0]?.checks.map(({ member, failure }) => [member, failure])).toEqual([
+    ['a', 2],
+    ['b', 0],
+    ['c', 0],
+  ]);
+  expect(instances[0]?.lease?.ttlMs).toBe(60_000);
+  expect(instances[0]?.lease?.ageMs).toBeGreaterThanOrEqual(9_900);
+  expect(instances[0]?.lease?.ageMs).toBeLessThan(11_000);
+  await cluster.stop();
+});
+
+it('an answer has those that lag most if there are too many watchers for 4 MiB', () => {
+  const long = { identity: 'i'.repeat(256), member: 'm'.repeat(128), origin: 'o'.repeat(64), obeysRoutes: true };
+  const header = { revision: 1, member: 'a', clusterId: 'c', consistency: 'linearizable', ageMs: 0 } as const;
+  const watchersOf = (count: number) =>
+    Array.from({ length: count }, (_, i) => ({ ...long, acknowledgedRevision: count - i }));
+  expect(fittingPage(watchersOf(5_000))).toHaveLength(5_000);
+  const watchers = fittingPage(watchersOf(20_000));
+  expect(watchers.length).toBeGreaterThan(8_000);
+  expect(watchers.map(({ acknowledgedRevision }) => acknowledgedRevision)).toEqual(watchers.map((_, i) => i + 1));
+  const bytes = renderListWatchers({ header, watchers, silentMembers: [] });
+  expect(bytes.length).toBeLessThanOrEqual(apiBounds.pageBytesMax);
+});

@@ -1,0 +1,125 @@
+// Locks as programs use them: clients and a real member in this process.
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ListedLock } from '../../../src/client/locks/lock-types.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { waitFor } from '../../kit/processes/process-cluster.ts';
+
+let registry: TestRegistry;
+let client: RollcallClient;
+let other: RollcallClient;
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: registry.address });
+  other = new RollcallClient({ servers: registry.address });
+  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 7 || undefined);
+});
+
+afterAll(async () => {
+  client.close();
+  other.close();
+  await registry.stop();
+});
+
+async function listed(name: string): Promise<ListedLock | undefined> {
+  const { locks } = await client.listLocks({ prefix: name });
+  return locks.find((lock) => lock.name === name);
+}
+
+const queueOf = (name: string, length: number): Promise<true> =>
+  waitFor(`${length} to wait`, 10_000, async () => (await listed(name))?.waiting === length || undefined);
+
+it('a lock goes to one after the other, with greater tokens', async () => {
+  const first = await client.lock('report', { reason: 'host-1' });
+  expect(first.remainingMs).toBeGreaterThan(5_000);
+  const second = other.lock('report', { reason: 'host-2' });
+  await queueOf('report', 1);
+  const third = client.lock('report', { reason: 'host-3' });
+  await queueOf('report', 2);
+  const shown = await listed('report');
+  expect(shown).toMatchObject({ fence: first.fence, holder: { reason: 'host-1', identity: 'anonymous' } });
+  expect(shown?.waiters.map(({ reason }) => reason)).toEqual(['host-2', 'host-3']);
+  await first.unlock();
+  const next = await second;
+  expect(next.fence).toBeGreaterThan(first.fence);
+  await next.unlock();
+  const last = await third;
+  expect(last.fence).toBeGreaterThan(next.fence);
+  expect([first, next, last].map(({ lost }) => lost.aborted)).toEqual([false, false, false]);
+  await last.unlock();
+  await waitFor('no lock', 10_000, async () => (await listed('report')) === undefined || undefined);
+});
+
+it('whoever does not wait, or waits in vain, learns who has the lock and leaves nothing behind', async () => {
+  const lock = await client.lock('taken', { reason: 'host-1' });
+  for (const waitMs of [0, 50]) {
+    await expect(other.lock('taken', { waitMs })).rejects.toMatchObject({
+      reason: 'LOCKED',
+      message: expect.stringContaining('taken is locked by anonymous, host-1, 127.0.0.1:') as string,
+    });
+  }
+  const stop = new AbortController();
+  const aborted = other.lock('taken', { signal: stop.signal });
+  await queueOf('taken', 1);
+  stop.abort();
+  await expect(aborted).rejects.toMatchObject({ reason: 'CANCELLED' });
+  await queueOf('taken', 0);
+  await lock.unlock();
+});
+
+it('a lock of a client that is closed, or whose lease has ended, is lost and passes on', async () => {
+  const gone = new RollcallClient({ servers: registry.address });
+  const lock = await gone.lock('left', { ttlMs: 1_000 });
+  const waits = client.lock('left');
+  await queueOf('left', 1);
+  gone.close();
+  expect(lock.lost.aborted).toBe(true);
+  const next = await waits;
+  expect(next.fence).toBeGreaterThan(lock.fence);
+
+  const { holder } = (await listed('left')) ?? {};
+  const isLost = new Promise((resolve) => next.lost.addEventListener('abort', resolve));
+  await other.revokeLease({ leaseId: holder?.leaseId ?? 0 });
+  await isLost;
+  expect(next.remainingMs).toBe(0);
+});
+
+it('a lock is lost while nobody renews it, before its lease can have ended', async () => {
+  const lock = await client.lock('cut', { ttlMs: 3_000 });
+  const isLost = new Promise<number>((resolve) => {
+    lock.lost.addEventListener('abort', () => resolve(lock.remainingMs));
+  });
+  registry.disconnect();
+  expect(await isLost).toBeGreaterThan(0);
+  registry.reconnect();
+  const next = await other.lock('cut');
+  expect(next.fence).toBeGreaterThan(lock.fence);
+  await next.unlock();
+});
+
+it('wrong names and times are refused with their field', async () => {
+  await expect(client.lock('')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
+  await expect(client.lock('a b')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
+  await expect(client.lock('a', { ttlMs: 5 })).rejects.toMatchObject({ field: 'ttlMs' });
+  await expect(client.lock('a', { waitMs: -1 })).rejects.toMatchObject({ field: 'waitMs' });
+});
+
+it('many locks, views and watches of one client leave no listener behind that Node would warn of', async () => {
+  const warnings: Error[] = [];
+  const onWarning = (warning: Error): void => void warnings.push(warning);
+  process.on('warning', onWarning);
+  const { signal } = new AbortController();
+  const many = Array.from({ length: 12 }, (_, i) => `many-${i}`);
+  try {
+    for (const name of many) await (await client.lock(name)).unlock();
+    const open = many.map(async (prefix) => client.config.view({ prefix, signal, parse: () => prefix }));
+    const watches = many.map((service) => client.watch({ service, signal }));
+    for (const view of open) (await view).close();
+    for (const watch of watches) watch.close();
+    await Promise.all(many.map(async (name) => (await client.lock(name)).unlock()));
+    expect(warnings).toEqual([]);
+  } finally {
+    process.off('warning', onWarning);
+  }
+});

@@ -1,0 +1,72 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer, Socket } from 'node:net';
+import { connect, type TLSSocket } from 'node:tls';
+import { expect, it } from 'vitest';
+import { ClientIdentities, type ClientTlsOptions, connectionIdOf } from '../../../src/auth/connections.ts';
+import { clientUri } from '../../../src/base/certificate-names.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { TlsDoor } from '../../../src/transport/tls.ts';
+import { freePorts } from '../../kit/processes/free-ports.ts';
+
+const nowMs = Date.now();
+const authority = await newAuthority('clients', nowMs);
+const own = await issue(authority, { name: 'a', uri: clientUri('a'), hosts: ['localhost'], nowMs });
+const operator = await issue(authority, { name: 'operator', uri: clientUri('operator'), hosts: [], nowMs });
+const material = { ...own, memberAuthorities: [], clientAuthorities: [authority.certificate] };
+const tls: ClientTlsOptions = {
+  source: { material, onChange: () => undefined },
+  allowsPlaintext: false,
+  allowsAnonymous: true,
+  allowsLocalPlaintext: true,
+};
+
+/** A connection in plaintext from the port 4000 of this machine. */
+function plainSocket(): Socket {
+  return Object.defineProperties(new Socket(), { remoteAddress: { value: '127.0.0.1' }, remotePort: { value: 4_000 } });
+}
+
+it('two connections from one port to two addresses of a member have an identity each', async () => {
+  const identities = new ClientIdentities(tls, new SystemClock());
+  const taken: TLSSocket[] = [];
+  const onConnection = (socket: TLSSocket): void => {
+    identities.add(socket);
+    taken.push(socket);
+    socket.write('taken');
+  };
+  const door = new TlsDoor({ source: tls.source, callers: 'clients', protocol: 'h2', onConnection });
+  // Two ports stand in for two addresses.
+  const servers = [0, 0].map((port) => createServer((socket) => door.take(socket)).listen(port, '127.0.0.1'));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const [first = 0, second = 0] = servers.map((server) => (server.address() as AddressInfo).port);
+  const [localPort = 0] = await freePorts(1);
+  const open = async (port: number, credential: { readonly cert?: string; readonly key?: string }) => {
+    const socket = new Socket().connect({ host: '127.0.0.1', port, localAddress: '127.0.0.1', localPort });
+    const opened = connect({ socket, ca: authority.certificate, ALPNProtocols: ['h2'], ...credential });
+    await once(opened, 'data');
+    return opened;
+  };
+  const sockets = [await open(first, {}), await open(second, { cert: operator.certificate, key: operator.key })];
+  expect(new Set(taken.map(({ remotePort }) => remotePort)).size).toBe(1);
+  const actors = taken.map((socket) => identities.identityOf(connectionIdOf(socket))?.actor);
+  expect(actors).toEqual(['anonymous', 'cert:operator']);
+  for (const socket of sockets) socket.destroy();
+  for (const server of servers) server.close();
+});
+
+it('a connection keeps its identity when a former one from the same port closes late', () => {
+  const identities = new ClientIdentities(tls, new SystemClock());
+  const [former, next] = [plainSocket(), plainSocket()];
+  identities.add(former);
+  identities.add(next);
+  former.emit('close');
+  expect(identities.refusalOf(connectionIdOf(next))).toBeUndefined();
+  expect(identities.refusalOf(connectionIdOf(former))).toBe('the connection of the client is gone');
+});
+
+it('a connection in plaintext from this machine is refused if it may come from a proxy', () => {
+  const identities = new ClientIdentities({ ...tls, allowsLocalPlaintext: false }, new SystemClock());
+  const socket = plainSocket();
+  identities.add(socket);
+  expect(identities.refusalOf(connectionIdOf(socket))).toMatch(/^this member takes TLS only/);
+});

@@ -1,0 +1,36 @@
+import { once } from 'node:events';
+import type { RequestListener } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+
+/** A server for keys on 127.0.0.1, with a certificate of its own authority. */
+export interface KeysServer {
+  readonly url: string;
+  /** PEM of the authority. */
+  readonly authority: string;
+  answer: RequestListener;
+  close(): Promise<void>;
+}
+
+export async function keysServer(answer: RequestListener): Promise<KeysServer> {
+  const nowMs = Date.now();
+  const authority = await newAuthority('keys', nowMs);
+  const names = { name: 'keys', uri: 'https://issuer.example', hosts: ['127.0.0.1'], nowMs };
+  const { certificate, key } = await issue(authority, names);
+  const server = createServer({ cert: certificate, key }, (request, response) => started.answer(request, response));
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const started: KeysServer = {
+    url: `https://127.0.0.1:${(server.address() as AddressInfo).port}/openid/v1/jwks`,
+    authority: authority.certificate,
+    answer,
+    close: async () => {
+      if (!server.listening) return;
+      server.close();
+      server.closeAllConnections();
+      await once(server, 'close');
+    },
+  };
+  return started;
+}

@@ -1,0 +1,45 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Pack, packOf, tellPosition } from '../../../src/base/system-pack.ts';
+
+const contents = { 'dist/a.cjs': 'first', empty: '', 'proto/ä.proto': 'last' };
+const packed = packOf(Object.entries(contents).map(([name, text]) => [name, Buffer.from(text)]));
+const before = Buffer.from('what Node.js consists of');
+
+describe('the pack of an executable', () => {
+  let folder: string;
+  let file: string;
+  let mapped: Buffer;
+  let pack: Pack;
+  const all = (): unknown => Object.fromEntries(pack.names.map((name) => [name, String(pack.read(name))]));
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'rollcall-pack-'));
+    file = join(folder, 'rollcall');
+    writeFileSync(file, Buffer.concat([before, packed]));
+    tellPosition(file, packed);
+    mapped = readFileSync(file).subarray(before.length);
+    pack = new Pack(mapped, file);
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  it('is read from the file, not from its mapped pages', () => {
+    mapped.fill('?', mapped.length - 'firstlast'.length);
+    expect(all()).toEqual(contents);
+  });
+
+  it.each([
+    ['is missing', () => rmSync(file)],
+    ['is cut', () => writeFileSync(file, readFileSync(file).subarray(0, -1))],
+    ['has the pack at another place', () => writeFileSync(file, Buffer.concat([before, readFileSync(file)]))],
+  ])('is read from its mapped pages if the file %s', (_name, change) => {
+    change();
+    expect(all()).toEqual(contents);
+  });
+
+  it('names a file that it does not have', () => {
+    expect(() => pack.read('dist')).toThrow('the executable has no file dist');
+  });
+});

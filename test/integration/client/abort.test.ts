@@ -1,0 +1,44 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+
+let client: RollcallClient;
+let controller: AbortController;
+beforeEach(async () => {
+  client = new RollcallClient({ servers: await deadAddress() });
+  controller = new AbortController();
+});
+afterEach(() => client.close());
+
+describe('a signal that is aborted', () => {
+  it('ends a call at once, with its reason as the cause', async () => {
+    const { signal } = controller;
+    const calls = [
+      client.discover({ service: 'web', signal }),
+      client.discoverStream({ service: 'web', signal }),
+      client.register({ instance: { service: 'web', endpoints: [{ port: 1 }] }, lifetime: { ttlMs: 1_000 }, signal }),
+      client.cluster.members({ signal }),
+      client.openSession().deregister({ service: 'web', id: 'web-1' }, { signal }),
+    ].map((call) => call.catch((error: unknown) => error));
+    const cause = new Error('not needed any more');
+    controller.abort(cause);
+    for (const error of await Promise.all(calls)) expect(error).toMatchObject({ reason: 'CANCELLED', cause });
+  });
+
+  it('lets no call begin', async () => {
+    controller.abort();
+    const call = client.status({ signal: controller.signal });
+    await expect(call).rejects.toMatchObject({ reason: 'CANCELLED', mayHaveApplied: false });
+  });
+
+  it('closes what the method has opened', async () => {
+    const { signal } = controller;
+    const next = client.watch({ signal }).next();
+    const session = client.openSession({ signal });
+    const keeper = client.keepAlive({ signal, leaseIds: [1] });
+    controller.abort();
+    await expect(next).resolves.toEqual({ done: true, value: undefined });
+    expect([session.state, keeper.size]).toEqual(['ended', 0]);
+    await expect(client.watch({ signal }).next()).resolves.toMatchObject({ done: true });
+  });
+});

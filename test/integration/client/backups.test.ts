@@ -1,0 +1,96 @@
+import { afterEach, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+import type { BackupPart } from '../../../src/client/types.ts';
+import { FakeMember, type Refusal, statusOf, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
+
+const members: FakeMember[] = [];
+const clients: RollcallClient[] = [];
+
+afterEach(() => {
+  for (const client of clients.splice(0)) client.close();
+  for (const member of members.splice(0)) member.kill();
+});
+
+async function setUp(...behaviours: readonly ((stream: Stream) => void)[]): Promise<RollcallClient> {
+  const started = await Promise.all(behaviours.map((backup) => FakeMember.start({ backup })));
+  members.push(...started);
+  const servers = started.map(({ address }) => address);
+  const client = new RollcallClient({ servers, spread: false, callTimeoutMs: 2_000 });
+  clients.push(client);
+  return client;
+}
+
+const part = (data: string, expectedBytes = 0): Buffer =>
+  Buffer.from(v1.BackupResponse.encode({ data: Buffer.from(data), expectedBytes }).finish());
+
+const refuse =
+  (refusal: Refusal, ...parts: readonly Buffer[]) =>
+  (stream: Stream): void => {
+    for (const each of parts) stream.write(each);
+    stream.emit('error', statusOf(refusal));
+  };
+
+const serve =
+  (...parts: readonly Buffer[]) =>
+  (stream: Stream): void => {
+    for (const each of parts) stream.write(each);
+    stream.end();
+  };
+
+/** The parts, and the error that ended them. */
+async function read(parts: AsyncIterable<BackupPart>): Promise<{ texts: string[]; error: ClientError | undefined }> {
+  const texts: string[] = [];
+  try {
+    for await (const { data, expectedBytes } of parts) texts.push(`${expectedBytes} ${Buffer.from(data).toString()}`);
+    return { texts, error: undefined };
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return { texts, error };
+  }
+}
+
+it('reads all parts, also those that come after the status', async () => {
+  const many = Array.from({ length: 100 }, (_, i) => part(String(i)));
+  const client = await setUp(serve(part('head', 9), ...many));
+  const { error, texts } = await read(client.cluster.backup());
+  expect(error).toBeUndefined();
+  expect(texts).toEqual(['9 head', ...many.map((_, i) => `0 ${i}`)]);
+});
+
+it('asks the next member if one is busy or does not serve, and says so if all are', async () => {
+  const busy = { reason: 'OVERLOADED', retryAfterMs: 10_000 } as const;
+  const client = await setUp(refuse(busy), refuse({ reason: 'NOT_SERVING', retryAfterMs: 50 }), serve(part('a')));
+  expect(await read(client.cluster.backup())).toEqual({ texts: ['0 a'], error: undefined });
+  const without = await setUp(refuse(busy), refuse(busy));
+  const { error } = await read(without.cluster.backup());
+  expect(error).toMatchObject({ reason: 'OVERLOADED', code: 'RESOURCE_EXHAUSTED' });
+});
+
+it('does not begin again after the first part, and tells the error', async () => {
+  const client = await setUp(refuse({ reason: 'MEMBER_FENCED' }, part('a', 5)), serve(part('b')));
+  const { error, texts } = await read(client.cluster.backup());
+  expect(texts).toEqual(['5 a']);
+  expect(error?.reason).toBe('MEMBER_FENCED');
+});
+
+it('ends with its signal and with the client, and leaves no stream', async () => {
+  const hang = (stream: Stream): void => void stream.write(part('a', 5));
+  const client = await setUp(hang);
+  const stop = new AbortController();
+  const first = client.cluster.backup({ signal: stop.signal });
+  await first.next();
+  stop.abort();
+  expect((await read(first)).error?.reason).toBe('CANCELLED');
+  const second = client.cluster.backup();
+  await second.next();
+  client.close();
+  expect((await read(second)).error?.reason).toBe('CLOSED');
+  await expect.poll(() => members[0]?.openStreams).toBe(0);
+});
+
+it('refuses a wrong argument', async () => {
+  const client = await setUp(serve());
+  const { error } = await read(client.cluster.backup({ signal: 1 as unknown as AbortSignal }));
+  expect(error?.field).toBe('signal');
+});

@@ -1,0 +1,66 @@
+import { afterEach, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { type FollowedService, FollowedServices, type News } from '../../../src/client/grpc-js/followed-services.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
+import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const closing: (() => void)[] = [];
+
+afterEach(() => {
+  for (const close of closing.splice(0).reverse()) close();
+});
+
+function clientOf(servers: string): RollcallClient {
+  const client = new RollcallClient({ servers });
+  closing.push(() => client.close());
+  return client;
+}
+
+it('a service of a registry that cannot be reached says so once calls have waited for long enough', async () => {
+  const clock = new ManualClock();
+  const client = clientOf(await deadAddress());
+  const service = new FollowedServices(client, {}, clock).get({ namespace: '', service: 'greeter' });
+  const heard: News[] = [];
+  service.follow((news) => heard.push(news));
+  let isInterrupted = false;
+  client.watch({ onInterrupted: () => (isInterrupted = true) });
+  await until(() => isInterrupted, 'a failed connection');
+  clock.advance(clientLimits.callTimeoutMs - 1);
+  expect(heard).toEqual([]);
+  clock.advance(1);
+  expect(heard).toMatchObject([{ endpoints: [], problem: expect.stringMatching(/greeter.*no connection/) }]);
+});
+
+it('a service is told to its channels if connections are concerned', async () => {
+  const registry = await RegistryDouble.start();
+  closing.push(() => registry.kill());
+  const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
+  const service = services.get({ namespace: '', service: 'greeter' });
+  const heard: News[] = [];
+  service.follow((news) => heard.push(news));
+  await until(() => heard.length === 1, 'the empty service');
+  const spec = { service: 'greeter', id: 'a', weight: 1, endpoints: [{ address: '127.0.0.1', port: 1 }] };
+  registry.put(spec);
+  registry.put({ ...spec, tags: ['blue'] });
+  registry.put({ ...spec, endpoints: [{ address: '127.0.0.1', port: 2 }] });
+  await until(() => heard.length === 3, 'the other port');
+  expect(heard.map(({ endpoints }) => endpoints[0]?.port)).toEqual([undefined, 1, 2]);
+});
+
+it('services stay known without a channel, up to a limit', async () => {
+  const registry = await RegistryDouble.start();
+  closing.push(() => registry.kill());
+  const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
+  const get = (i: number): FollowedService => services.get({ namespace: '', service: `greeter-${i}` });
+  const first = get(0);
+  first.follow(() => undefined);
+  const second = get(1);
+  const { grpcServicesKept } = clientLimits;
+  for (let i = 2; i < grpcServicesKept; i++) get(i);
+  expect([get(0), get(1)]).toEqual([first, second]);
+  get(grpcServicesKept);
+  await until(() => registry.watches === grpcServicesKept, 'the end of one watch');
+  expect([get(0) === first, get(1) === second]).toEqual([true, false]);
+});

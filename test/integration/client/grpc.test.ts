@@ -1,0 +1,302 @@
+import { setImmediate as pause } from 'node:timers/promises';
+import * as grpc from '@grpc/grpc-js';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { register, type RegisterOptions } from '../../../src/client/grpc.ts';
+import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
+import { Greeter, GreeterClient, type Manners } from './greeters.ts';
+
+const closing: (() => void)[] = [];
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+  for (const close of closing.splice(0).reverse()) close();
+});
+
+/** A registry, with `rollcall:` targets that use it. */
+async function registered(options: RegisterOptions = {}): Promise<RegistryDouble> {
+  const registry = await RegistryDouble.start();
+  const client = new RollcallClient({ servers: registry.address });
+  closing.push(
+    () => registry.kill(),
+    () => client.close(),
+  );
+  register(grpc, client, options);
+  return registry;
+}
+
+async function greeter(registry: RegistryDouble, id: string, manners: Manners = {}): Promise<Greeter> {
+  const started = await Greeter.start(id, manners);
+  closing.push(() => started.kill());
+  announce(registry, started);
+  return started;
+}
+
+function announce(registry: RegistryDouble, { id, port }: Greeter): void {
+  registry.put({ service: 'greeter', id, weight: 100, endpoints: [{ protocol: 'grpc', address: '127.0.0.1', port }] });
+}
+
+function greeterClient(options: grpc.ClientOptions = {}, target: string = 'rollcall:///greeter'): GreeterClient {
+  const client = new GreeterClient(target, options);
+  closing.push(() => client.close());
+  return client;
+}
+
+/** How many of so many calls each server has answered. */
+async function answers(client: GreeterClient, count: number): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {};
+  for (let i = 0; i < count; i++) {
+    const id = await client.hello().catch(({ code }: grpc.ServiceError) => `code ${code}`);
+    counts[id] = (counts[id] ?? 0) + 1;
+  }
+  return counts;
+}
+
+/** Calls without a pause, until it is told to stop. */
+class Load {
+  readonly errors: string[] = [];
+  readonly ids = new Set<string>();
+  readonly #lanes: Promise<void>[];
+  #isOver = false;
+
+  constructor(client: GreeterClient) {
+    this.#lanes = Array.from({ length: 8 }, () => this.#run(client));
+  }
+
+  /** Resolves once the load has been answered by this server alone. */
+  async movedTo(...ids: readonly string[]): Promise<void> {
+    const wanted = ids.join();
+    await until(() => {
+      const now = [...this.ids].sort().join();
+      this.ids.clear();
+      return now === wanted;
+    }, `answers of ${wanted} alone`);
+  }
+
+  async stop(): Promise<void> {
+    this.#isOver = true;
+    await Promise.all(this.#lanes);
+  }
+
+  async #run(client: GreeterClient): Promise<void> {
+    while (!this.#isOver) {
+      try {
+        this.ids.add(await client.hello());
+      } catch (error) {
+        this.errors.push((error as Error).message);
+        await pause();
+      }
+    }
+  }
+}
+
+const balancers: [string, RegisterOptions][] = [
+  ['round_robin of grpc-js', {}],
+  ['a policy of Rollcall', { policy: 'round-robin', slowStartMs: 0 }],
+];
+
+describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options) => {
+  it('loses no call while all servers are replaced, and uses one watch for all channels', async () => {
+    const registry = await registered(options);
+    const servers = await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)));
+    const load = new Load(greeterClient());
+    const other = new Load(greeterClient({ 'grpc.use_local_subchannel_pool': 1 }));
+    for (const each of [load, other]) await each.movedTo('a', 'b', 'c');
+    await other.stop();
+    expect(registry.opened).toBe(1);
+    for (const old of servers) {
+      await greeter(registry, `${old.id}2`);
+      registry.remove('greeter', old.id);
+      await old.drain();
+    }
+    await load.movedTo('a2', 'b2', 'c2');
+    await load.stop();
+    expect([...load.errors, ...other.errors]).toEqual([]);
+  });
+
+  it('calls a service whose name is no name of a host', async () => {
+    const registry = await registered(options);
+    const { port } = await greeter(registry, 'a');
+    const endpoints = [{ protocol: 'grpc', address: '127.0.0.1', port }];
+    registry.put({ service: 'greeter_api', id: 'b', weight: 100, endpoints });
+    registry.remove('greeter', 'a');
+    expect(await greeterClient({}, 'rollcall:///greeter_api').hello()).toBe('a');
+  });
+
+  it('lets streams to an instance that left go on, and sends new calls elsewhere', async () => {
+    const registry = await registered(options);
+    await greeter(registry, 'a');
+    const client = greeterClient();
+    const stream = client.chat();
+    const heard: string[] = [];
+    stream.on('data', (id: Buffer) => heard.push(id.toString()));
+    stream.write(Buffer.alloc(1));
+    await until(() => heard.length === 1, 'the first answer');
+    await greeter(registry, 'b');
+    registry.remove('greeter', 'a');
+    const load = new Load(client);
+    await load.movedTo('b');
+    registry.remove('greeter', 'b');
+    await until(() => load.errors.length > 0, 'a service without instances');
+    await load.stop();
+    stream.write(Buffer.alloc(1));
+    stream.end();
+    const status = await new Promise<grpc.StatusObject>((resolve) => stream.on('status', resolve));
+    expect([heard, status.code]).toEqual([['a', 'a'], grpc.status.OK]);
+  });
+
+  it('fails at once without an instance and says what to do, and works again when one appears', async () => {
+    const registry = await registered(options);
+    const client = greeterClient();
+    const refusal = {
+      code: grpc.status.UNAVAILABLE,
+      details: 'no instance of greeter can be called; `rollcall explain greeter` says why',
+    };
+    await expect(client.hello()).rejects.toMatchObject(refusal);
+    const patient = new grpc.Metadata({ waitForReady: true });
+    const waiting = client.hello(patient);
+    await greeter(registry, 'a');
+    expect(await waiting).toBe('a');
+    expect(await client.hello()).toBe('a');
+    registry.remove('greeter', 'a');
+    const load = new Load(client);
+    await until(() => load.errors.length > 0, 'the refusal');
+    await load.stop();
+    await expect(client.hello()).rejects.toMatchObject(refusal);
+    await greeter(registry, 'b');
+    expect(await client.hello(patient)).toBe('b');
+  });
+
+  it('goes on during an outage of the registry, and follows it afterwards', async () => {
+    const registry = await registered(options);
+    const a = await greeter(registry, 'a');
+    const client = greeterClient();
+    expect(await answers(client, 2)).toEqual({ a: 2 });
+    registry.kill();
+    expect(await answers(client, 20)).toEqual({ a: 20 });
+    registry.remove('greeter', 'a');
+    await greeter(registry, 'b');
+    expect(await answers(client, 20)).toEqual({ a: 20 });
+    await registry.start();
+    const load = new Load(client);
+    await load.movedTo('b');
+    await load.stop();
+    expect([load.errors, a.calls > 0]).toEqual([[], true]);
+  });
+
+  it('avoids an instance that fails calls, but not one that answers NOT_FOUND', async () => {
+    const registry = await registered(options);
+    const [a, b] = (await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
+    const load = new Load(greeterClient());
+    await load.movedTo('a', 'b', 'c');
+    b.manners = { fail: grpc.status.NOT_FOUND };
+    a.manners = { fail: grpc.status.INTERNAL };
+    let before = { a: a.calls, b: b.calls };
+    await until(() => {
+      if (a.calls > before.a) before = { a: a.calls, b: b.calls };
+      return b.calls > before.b + 100;
+    }, '100 calls to b and none to a');
+    expect(load.errors).toContain('13 INTERNAL: refused by a');
+    await load.stop();
+  });
+});
+
+describe('the load that servers report', () => {
+  const busy = (applicationUtilization: number): Manners => ({
+    load: { applicationUtilization, requestsPerSecond: 100 },
+  });
+
+  it('shifts calls to those that are less busy, and leaves their share to those that report none', async () => {
+    const registry = await registered({ policy: 'weighted-round-robin', slowStartMs: 0 });
+    await greeter(registry, 'idle', busy(0.2));
+    await greeter(registry, 'busy', busy(0.8));
+    await greeter(registry, 'silent');
+    const client = greeterClient();
+    await until(() => client.getChannel().getConnectivityState(true) === grpc.connectivityState.READY, 'a connection');
+    let counts: Record<string, number> = {};
+    const isShifted = (): boolean => (counts['idle'] ?? 0) > 2 * (counts['busy'] ?? 0);
+    for (let i = 0; i < 100 && !isShifted(); i++) counts = await answers(client, 200);
+    expect(isShifted()).toBe(true);
+    expect(counts['silent']).toBeGreaterThan(40);
+  });
+});
+
+it('sends calls with equal metadata to the same instance if that is wanted', async () => {
+  const registry = await registered({ keyFrom: 'user-id' });
+  for (const id of ['a', 'b', 'c']) await greeter(registry, id);
+  const client = greeterClient();
+  const load = new Load(client);
+  await load.movedTo('a', 'b', 'c');
+  await load.stop();
+  const ids = new Map<string, Set<string>>();
+  for (let i = 0; i < 60; i++) {
+    const metadata = new grpc.Metadata();
+    metadata.set('user-id', `${i % 20}`);
+    const id = await client.hello(metadata);
+    ids.set(`${i % 20}`, (ids.get(`${i % 20}`) ?? new Set()).add(id));
+  }
+  expect([...ids.values()].every(({ size }) => size === 1)).toBe(true);
+  expect(new Set([...ids.values()].flatMap((each) => [...each])).size).toBe(3);
+});
+
+describe('register', () => {
+  it('takes the module of tested versions only', async () => {
+    const client = new RollcallClient({ servers: await deadAddress() });
+    closing.push(() => client.close());
+    const { experimental } = grpc;
+    const { LeafLoadBalancer: _, ...older } = experimental;
+    class Newer extends experimental.LeafLoadBalancer {}
+    const refuse = (module: unknown, text: RegExp): void =>
+      expect(() => register(module as typeof grpc, client)).toThrow(text);
+    for (const wrong of [undefined, {}, { experimental }]) refuse(wrong, /grpc: is not the module @grpc\/grpc-js/);
+    const tested = /was not tested with; install a version from 1\.10 to 1\.14/;
+    refuse({ ...grpc, experimental: older }, tested);
+    refuse({ ...grpc, experimental: { ...experimental, LeafLoadBalancer: Newer } }, tested);
+    expect(() => register(grpc, {} as RollcallClient)).toThrow(/client: must be a RollcallClient/);
+    expect(() => register(grpc, client, { policy: 'best' as 'random' })).toThrow(/policy: must be one of/);
+    expect(() => register(grpc, client, { keyFrom: 'user id' })).toThrow(/keyFrom: must be a name of metadata/);
+  });
+
+  it('refuses targets without a service', async () => {
+    await registered();
+    const wanted = /must be rollcall:\/\/\/SERVICE or rollcall:\/\/NAMESPACE\/SERVICE/;
+    for (const target of [
+      'rollcall://greeter',
+      'rollcall:///Greeter',
+      'rollcall:///greeter:50051',
+      'rollcall:///a/b',
+    ]) {
+      expect(() => greeterClient({}, target)).toThrow(wanted);
+    }
+    expect(() => greeterClient({}, 'rollcall:///Greeter')).toThrow('is "rollcall:///Greeter"');
+  });
+
+  it('keeps the method settings and the balancer of the program', async () => {
+    const registry = await registered();
+    const [a] = await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)));
+    const retryPolicy = {
+      maxAttempts: 5,
+      initialBackoff: '0.01s',
+      maxBackoff: '0.01s',
+      backoffMultiplier: 1,
+      retryableStatusCodes: ['ABORTED'],
+    };
+    const retrying = greeterClient({
+      'grpc.service_config': JSON.stringify({ methodConfig: [{ name: [{}], timeout: '8.5s', retryPolicy }] }),
+    });
+    (a as Greeter).manners = { fail: grpc.status.ABORTED };
+    expect(Object.keys(await answers(retrying, 12)).sort()).toEqual(['b', 'c']);
+    const loyal = greeterClient({
+      'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ pick_first: {} }] }),
+    });
+    expect(Object.keys(await answers(loyal, 12))).toHaveLength(1);
+  });
+
+  it('needs no exception for the proxy of the environment', async () => {
+    vi.stubEnv('http_proxy', `http://${await deadAddress()}`);
+    const registry = await registered();
+    await greeter(registry, 'a');
+    expect(await greeterClient().hello()).toBe('a');
+  });
+});

@@ -1,0 +1,30 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { expect, it } from 'vitest';
+import { HeldSockets, heldTarget } from '../../../src/client/connection/held-sockets.ts';
+import { Client, credentials } from '@grpc/grpc-js';
+
+it('gives each socket a signal of its own, which ends it with the channel', () => {
+  const sockets = new HeldSockets();
+  const [one, other] = [sockets.next(), sockets.next()];
+  expect(one).not.toBe(other);
+  sockets.close();
+  expect([one.aborted, other.aborted]).toEqual([true, true]);
+  expect(() => sockets.next()).toThrow('closed');
+});
+
+it('reaches the sockets of grpc-js', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as { port: number };
+  const sockets = new HeldSockets();
+  const { target, options } = heldTarget(`127.0.0.1:${port}`, sockets);
+  const client = new Client(target, credentials.createInsecure(), options);
+  client.getChannel().getConnectivityState(true);
+  const [socket] = (await once(server, 'connection')) as [NodeJS.EventEmitter];
+  const ended = once(socket, 'close');
+  sockets.close();
+  await expect(ended).resolves.toBeDefined();
+  client.close();
+  server.close();
+});

@@ -1,0 +1,112 @@
+// Members that are off, or whose process stands still: nothing says so but the time that passes.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { Socket } from 'node:net';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
+import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { QuietPort } from '../../kit/doubles/quiet-port.ts';
+import { endAll, member, snapshot, steps, take } from './watch-harness.ts';
+
+const ports: QuietPort[] = [];
+const clients: RollcallClient[] = [];
+/** Those to the port of the test; other files run in this process as well. */
+let sockets: Socket[] = [];
+const onSocket = (message: unknown): void => {
+  const { socket } = message as { readonly socket: Socket };
+  socket.once('connectionAttempt', (host: string, port: number) => {
+    if (ports.some(({ address }) => address === `${host}:${port}`)) sockets.push(socket);
+  });
+};
+
+beforeEach(() => {
+  sockets = [];
+  subscribe('net.client.socket', onSocket);
+});
+afterEach(async () => {
+  unsubscribe('net.client.socket', onSocket);
+  for (const client of clients.splice(0)) client.close();
+  endAll();
+  await Promise.all(ports.splice(0).map((port) => port.stop()));
+});
+
+async function quiet(kind: 'mute' | 'off'): Promise<string> {
+  const port = await QuietPort[kind]();
+  ports.push(port);
+  return port.address;
+}
+
+function client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
+  const made = new RollcallClient({ spread: false, ...options, servers });
+  clients.push(made);
+  return made;
+}
+
+describe.each(['mute', 'off'] as const)('close() of a client whose member is %s', (kind) => {
+  it.each([
+    ['a call', (made: RollcallClient) => made.discover({ service: 'web' })],
+    ['a watch', (made: RollcallClient) => made.watch().next()],
+    ['a session', async (made: RollcallClient) => void made.openSession()],
+    ['a keeper of leases', async (made: RollcallClient) => void made.keepAlive({ leaseIds: [1] })],
+    ['a report of one member', (made: RollcallClient, address: string) => made.statusOf(address)],
+  ])('leaves no socket of %s', async (_, use) => {
+    const address = await quiet(kind);
+    const made = client([address]);
+    const used = use(made, address).catch(() => undefined);
+    await until(() => sockets.length > 0, 'a connection is tried');
+    made.close();
+    await used;
+    const open = (): number => sockets.filter(({ destroyed }) => !destroyed).length;
+    await until(() => open() === 0, 'all sockets are closed', 1_000);
+    expect(open()).toBe(0);
+  });
+});
+
+describe('a client whose member was off for a while', () => {
+  it('tries another connection, since the kernel asks less and less often', async () => {
+    const address = await quiet('off');
+    const made = client([address], { attemptTimeoutMs: clientLimits.connectMsMax + 100 });
+    void made.discover({ service: 'web' }).catch(() => undefined);
+    await until(() => sockets.length > 1, 'another connection', 2 * clientLimits.connectMsMax);
+    expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, false]);
+  });
+});
+
+describe('a client whose member is away for a while', () => {
+  it.each(['127.0.0.1', 'localhost'])('reaches it at %s by the first call after each return', async (host) => {
+    const port = Number((await deadAddress()).split(':')[1]);
+    const made = client([`${host}:${port}`], { failFast: true });
+    for (let returns = 0; returns < 2; returns++) {
+      for (let i = 0; i < 4; i++) {
+        await expect(made.status()).rejects.toBeInstanceOf(ClientError);
+        await new Promise((resolve) => setTimeout(resolve, clientLimits.reconnectMsMin));
+      }
+      const back = await FakeMember.start({ unary: () => v1.StatusResponse.encode({}) }, port);
+      await expect(made.status().finally(() => back.kill())).resolves.toBeDefined();
+    }
+  });
+});
+
+describe('a watch whose first member says nothing', () => {
+  it.each(['mute', 'off'] as const)('begins on the next one: %s', async (kind) => {
+    const address = await quiet(kind);
+    const good = await member((_, send) => send(snapshot(5, '1')));
+    const startMs = performance.now();
+    const watch = client([address, good.address]).watch();
+    expect(steps(await take(watch, 1))).toEqual(['snapshot 0-5']);
+    expect(performance.now() - startMs).toBeLessThan(clientLimits.watchSilenceMs / 2);
+  });
+
+  it('stays where it hears nothing because nothing changes', async () => {
+    const one = await member(({ progressIntervalMs = 0 }, send) => {
+      const kind = v1.WatchBatchKind.WATCH_BATCH_KIND_PROGRESS;
+      setTimeout(() => send({ kind, fromRevision: 5, toRevision: 6 }), progressIntervalMs ?? 0);
+    });
+    const other = await member(() => undefined);
+    const watch = client([one.address, other.address]).watch({ since: 5, progressIntervalMs: 4_000 });
+    expect(steps(await take(watch, 1))).toEqual(['progress 5-6']);
+    expect(other.streams).toBe(0);
+  });
+});

@@ -1,0 +1,164 @@
+// Callers with the client library, and the commands, against a real member.
+import * as grpc from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { register } from '../../../src/client/grpc.ts';
+import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
+import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
+import type { InstanceInput } from '../../../src/client/types.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Greeter, GreeterClient } from './greeters.ts';
+
+let registry: TestRegistry;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: [registry.address] });
+});
+afterAll(async () => {
+  client.close();
+  await registry.stop();
+});
+
+async function add(service: string, instances: readonly (Partial<InstanceInput> & { port?: number })[]): Promise<void> {
+  for (const [i, { port = i + 1, ...own }] of instances.entries()) {
+    const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port }];
+    await client.register({ instance: { service, id: `i${i}`, endpoints, ...own }, lifetime: { persistent: true } });
+  }
+}
+
+/** Resolves once every watcher knows. */
+async function route(service: string, percent: number | null): Promise<void> {
+  const { header } = await client.setPolicy(service, {
+    route: percent === null ? null : { shares: [{ version: 'v2', percent }] },
+  });
+  const behind = async () => (await client.listWatchers(service, { behindRevision: header.revision })).watchers;
+  await vi.waitFor(async () => expect(await behind()).toEqual([]), 20_000);
+}
+
+async function resolverOf(service: string, options: ResolverOptions): Promise<ServiceResolver> {
+  const resolver = client.resolver(service, { slowStartMs: 0, ...options });
+  onTestFinished(() => resolver.close());
+  await resolver.ready();
+  return resolver;
+}
+
+const picks = (resolver: ServiceResolver, key = (_i: number): string | undefined => undefined) =>
+  Array.from({ length: 1_000 }, (_, i) => {
+    const picked = resolver.pick({ key: key(i) });
+    picked.done();
+    return picked;
+  });
+const canaries = (picked: readonly { version: string }[]): number =>
+  picked.filter(({ version }) => version === 'v2').length;
+const v1 = { version: 'v1', zone: 'a' };
+
+it.each<ResolverOptions>([{}, { zone: 'a' }, { policy: 'round-robin' }, { policy: 'least-loaded' }, { limit: 2 }])(
+  'a resolver with %j gives the new version its tenth, and repeats its calls at the others',
+  async (options) => {
+    await add('web', [v1, v1, v1, { version: 'v2', zone: 'b' }]);
+    const resolver = await resolverOf('web', options);
+    await route('web', 10);
+    expect(Math.abs(canaries(picks(resolver)) - 100)).toBeLessThan(4);
+    for (let i = 0; i < 30; i++) expect(resolver.pick({ except: new Set(['i3']) }).version).toBe('v1');
+    await route('web', 0);
+    expect(canaries(picks(resolver))).toBe(0);
+    expect(resolver.pick({ except: new Set(['i0', 'i1', 'i2']) }).version).toBe('v2');
+  },
+);
+
+it('a key keeps its version, also while the share of that grows', async () => {
+  await add('keyed', [v1, v1, { version: 'v2' }]);
+  const resolver = await resolverOf('keyed', { policy: 'consistent-hash' });
+  const moved = (): number[] =>
+    picks(resolver, (i) => `user-${i}`).flatMap(({ version }, i) => (version === 'v2' ? [i] : []));
+  await route('keyed', 10);
+  const first = moved();
+  expect(Math.abs(first.length - 100)).toBeLessThan(30);
+  expect(moved()).toEqual(first);
+  await route('keyed', 50);
+  expect(moved()).toEqual(expect.arrayContaining(first));
+});
+
+it('under a limit, a weight counts once', async () => {
+  await add(
+    'large',
+    Array.from({ length: 60 }, (_, i) => ({ weight: i % 2 === 0 ? 10 : 1 })),
+  );
+  let light = 0;
+  for (let i = 0; i < 100; i++) {
+    const resolver = await resolverOf('large', { limit: 5, caller: `caller-${i}` });
+    light += picks(resolver).filter(({ weight }) => weight === 1).length;
+  }
+  // One call in 11. Counted twice, it would be one in 80.
+  expect(light / 100_000).toBeGreaterThan(0.06);
+  expect(light / 100_000).toBeLessThan(0.13);
+});
+
+it('rollcall:/// obeys a route that comes while it runs, and loses no call', async () => {
+  const greeters = await Promise.all(['v1', 'v2'].map((id) => Greeter.start(id, {})));
+  await add(
+    'greeter',
+    greeters.map(({ id, port }) => ({ port, version: id })),
+  );
+  register(grpc, client);
+  const caller = new GreeterClient('rollcall:///greeter', {});
+  onTestFinished(() => {
+    caller.close();
+    for (const greeter of greeters) greeter.kill();
+  });
+  const expectShare = (count: number) =>
+    vi.waitFor(async () => {
+      const answers = [];
+      for (let i = 0; i < 100; i++) answers.push({ version: await caller.hello().catch(() => String(failed++)) });
+      expect(Math.abs(canaries(answers) - count)).toBeLessThan(3);
+    }, 30_000);
+  let failed = 0;
+  await expectShare(50);
+  await Promise.all([route('greeter', 10), expectShare(10)]);
+  await Promise.all([route('greeter', null), expectShare(50)]);
+  expect(failed).toBe(0);
+});
+
+const run = (...args: readonly string[]) => cli(...args, '--server', registry.address);
+
+it('rollcall route says what each version gets, and who may not obey', async () => {
+  await add('shop', [v1, { version: 'v2' }]);
+  await resolverOf('shop', {});
+  const watch = client.watch({ service: 'shop' });
+  onTestFinished(() => watch.close());
+  await watch.next();
+  const { stderr, stdout } = await run('route', 'shop', 'v2=10%', 'v3=50', '--reason', 'prices', '--review', '1s');
+  expect(stdout).toMatch(
+    /^set the route of shop to v2=10 v3=50: revision \d+\nshop: routed by anonymous .* ago: prices;/,
+  );
+  expect(stdout).toMatch(/v2 +10% +20% +1 of 1\nv3 +50% +0% +0 of 0\nv1 +the rest +80% +1 of 1\n$/);
+  expect(stderr).toContain('v3 has no callable instance');
+  expect(stderr).toContain('1 watcher may ignore the route');
+  await vi.waitFor(async () => expect((await run('status')).stdout).toContain('the route of shop is overdue'), 20_000);
+  expect((await run('explain', 'shop')).stdout).toContain('the route gives its version 10%');
+  expect((await run('route', 'shop', '--remove')).stdout).toContain('removed the route of shop');
+  expect((await run('route', 'shop', '--history')).stdout).toMatch(/shop +removed +by anonymous.*\nshop +v2=10 v3=50 /);
+  expect((await run('route')).stdout).not.toContain('shop');
+});
+
+it('rollcall secure names secrets, shows them and removes them', async () => {
+  const { stderr } = await run('secure', 'vault', '--trust', 'ca', '--client-certificate', 'own');
+  expect(stderr).toContain('without --name, every certificate of ca passes for vault');
+  expect((await run('secure')).stdout).toMatch(/vault +trust ca, certificate own +by anonymous/);
+  await run('secure', 'vault', '--remove');
+  expect((await run('secure', 'vault')).stderr).toContain('vault has no TLS policy');
+});
+
+it.each([
+  [['route', 'v2=10'], 'the service is missing'],
+  [['route', 'web', 'v2=0.5'], '"v2=0.5" is no share of a version'],
+  [['route', 'web', 'a=60', 'b=60'], 'add up to 120 percent'],
+  [['route', 'web', 'v2=1', '--remove'], 'shares do not go with --remove'],
+  [['route', 'web', 'v2=1', '--review', '2001-01-01'], 'is no time from now'],
+  [['secure', 'web', '--name', 'web'], '--trust is missing'],
+])('%j is refused: %s', async (args, why) => {
+  expect((await run(...args)).stderr).toContain(why);
+});

@@ -1,0 +1,160 @@
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, describe, expect, it } from 'vitest';
+import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
+import { PickedService } from '../../kit/doubles/picked-service.ts';
+
+const servers: Server[] = [];
+
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+async function serve(listener: RequestListener): Promise<number> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  servers.push(server);
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+/** A port that refuses connections. */
+async function closedPort(): Promise<number> {
+  const port = await serve(() => undefined);
+  await new Promise((resolve) => servers.pop()?.close(resolve));
+  return port;
+}
+
+function serviceAt(...ports: readonly number[]): { readonly fetch: ServiceFetch; readonly failed: readonly string[] } {
+  const service = new PickedService(...ports);
+  return { fetch: new ServiceFetch(service, () => 'web'), failed: service.failed };
+}
+
+function brokenStream(): ReadableStream {
+  return new ReadableStream({
+    pull: (controller) => controller.error(Object.assign(new Error('x'), { code: 'ENOENT' })),
+  });
+}
+
+describe('a call of a service over HTTP', () => {
+  it('goes to another instance if nothing was sent, whatever the method is', async () => {
+    const dead = await closedPort();
+    const echo = await serve((request, response) => request.pipe(response));
+    const { failed, fetch } = serviceAt(dead, echo);
+    const response = await fetch.call('/', { method: 'POST', body: 'pay' });
+    expect(await response.text()).toBe('pay');
+    expect(failed).toEqual([`${dead}`]);
+  });
+
+  it('is repeated after a break only if it is idempotent', async () => {
+    const breaks = await serve((request) => request.socket.destroy());
+    const works = await serve((_, response) => response.end('ok'));
+    const get = await serviceAt(breaks, works).fetch.call('/', {});
+    expect(await get.text()).toBe('ok');
+    const post = { method: 'POST', body: 'pay' };
+    await expect(serviceAt(breaks, works).fetch.call('/', post)).rejects.toThrow('fetch failed');
+    const keyed = { ...post, headers: { 'Idempotency-Key': '7' } };
+    expect((await serviceAt(breaks, works).fetch.call('/', keyed)).status).toBe(200);
+  });
+
+  it('gets a refusal that comes before the whole body was sent', async () => {
+    const refuses = await serve((_, response) => response.writeHead(401, { connection: 'close' }).end('who?'));
+    const { failed, fetch } = serviceAt(refuses);
+    for (let i = 0; i < 20; i++) {
+      const response = await fetch.call('/', { method: 'POST', body: Buffer.alloc(5_000_000) });
+      expect([response.status, await response.text()]).toEqual([401, 'who?']);
+    }
+    expect(failed).toEqual([]);
+  });
+
+  it.each([
+    ['after an unasked 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'],
+    ['with the same Content-Length twice', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2\r\n\r\nok'],
+    ['with 24 KiB of headers', `HTTP/1.1 200 OK\r\nX-Long: ${'x'.repeat(24_576)}\r\nContent-Length: 2\r\n\r\nok`],
+  ])('gets an answer %s', async (_what, answer) => {
+    const port = await serve((request) => request.socket.end(answer));
+    const response = await serviceAt(port).fetch.call('/', {});
+    expect(await response.text()).toBe('ok');
+  });
+
+  it('is repeated after 503, and returns the last answer if no instance does better', async () => {
+    const busy = (): Promise<number> => serve((_, response) => response.writeHead(503).end('busy'));
+    const works = await serve((_, response) => response.end('ok'));
+    expect((await serviceAt(await busy(), works).fetch.call('/', {})).status).toBe(200);
+    const ports = [await busy(), await busy()];
+    const { failed, fetch } = serviceAt(...ports);
+    const response = await fetch.call('/', {});
+    expect([response.status, await response.text()]).toEqual([503, 'busy']);
+    expect(failed).toEqual(ports.map(String));
+  });
+
+  it('returns every other answer as it is', async () => {
+    const fails = await serve((_, response) => response.writeHead(500).end());
+    const { failed, fetch } = serviceAt(fails, fails);
+    expect((await fetch.call('/', {})).status).toBe(500);
+    expect(failed).toEqual([]);
+  });
+
+  it('does not repeat a body that was read from a stream', async () => {
+    const dead = await closedPort();
+    const works = await serve((_, response) => response.end());
+    const body = new Blob(['pay']).stream();
+    const options = { method: 'PUT', body, duplex: 'half' } as const;
+    await expect(serviceAt(dead, works).fetch.call('/', options)).rejects.toThrow('fetch failed');
+  });
+
+  it('stops repeating when too many calls fail', async () => {
+    let calls = 0;
+    const busy = (): Promise<number> => serve((_, response) => void (calls++, response.writeHead(503).end()));
+    const { fetch } = serviceAt(await busy(), await busy());
+    for (let i = 0; i < 100; i++) await (await fetch.call('/', {})).text();
+    // Ten that were saved, and one for each five calls.
+    expect(calls).toBe(100 + 10 + 20);
+  });
+
+  it('ends with the signal of its caller, who does not avoid the instance for it', async () => {
+    const abort = new AbortController();
+    const silent = await serve(() => abort.abort());
+    const { failed, fetch } = serviceAt(silent, silent);
+    await expect(fetch.call('/', { signal: abort.signal })).rejects.toThrow('aborted');
+    expect(failed).toEqual([]);
+  });
+
+  it('counts against the instance if its time limit ends it, and then goes nowhere else', async () => {
+    let calls = 0;
+    const silent = await serve(() => void calls++);
+    const { failed, fetch } = serviceAt(silent, silent + 1);
+    await expect(fetch.call('/', { signal: AbortSignal.timeout(200) })).rejects.toThrow('timeout');
+    expect(failed).toEqual([`${silent}`]);
+    expect(calls).toBe(1);
+    // This one ends before any instance is asked.
+    await expect(fetch.call('/', { signal: AbortSignal.abort() })).rejects.toThrow('aborted');
+    expect(calls).toBe(1);
+  });
+
+  it.each([
+    ['a wrong header', { headers: { 'a b': '1' } }, /invalid header name/],
+    ['a body with GET', { body: 'x' }, /cannot have body/],
+    ['a wrong length', { method: 'POST', body: 'x', headers: { 'content-length': '9' } }, /fetch failed/],
+    ['a redirect that it refuses', { redirect: 'error' }, /fetch failed/],
+    ['a body that breaks', { method: 'POST', body: brokenStream(), duplex: 'half' }, /fetch failed/],
+  ] as const)('does not count against the instance if the caller has %s', async (_, options, message) => {
+    const works = await serve((__, response) => response.writeHead(302, { location: '/' }).end());
+    const { failed, fetch } = serviceAt(works);
+    await expect(fetch.call('/', options)).rejects.toThrow(message);
+    expect(failed).toEqual([]);
+  });
+
+  it('names a port that fetch never calls, if no instance has another one', async () => {
+    const works = await serve((_, response) => response.end('ok'));
+    expect(await (await serviceAt(6000, works).fetch.call('/', { method: 'POST' })).text()).toBe('ok');
+    await expect(serviceAt(6000).fetch.call('/', {})).rejects.toThrow('6000 has port 6000, which fetch never calls');
+  });
+
+  it('stays at the instance, whatever the path is', async () => {
+    const echo = await serve((request, response) => response.end(request.url));
+    const { fetch } = serviceAt(echo);
+    expect(await (await fetch.call('//other.test/a?b=c', {})).text()).toBe('//other.test/a?b=c');
+    await expect(fetch.call('http://other.test/', {})).rejects.toThrow('path: must begin with /');
+  });
+});

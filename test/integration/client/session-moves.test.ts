@@ -1,0 +1,235 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
+import type { Session } from '../../../src/client/session/session-types.ts';
+import type { FakeMember } from '../../kit/doubles/fake-member.ts';
+import type { BookStream, Script } from './session-book.ts';
+import { SessionHarness, web } from './session-harness.ts';
+
+let h: SessionHarness;
+
+beforeEach(() => {
+  h = new SessionHarness();
+});
+
+afterEach(() => h.stop());
+
+const isWrite: (request: Parameters<Script>[0]) => boolean = ({ write }) => write !== undefined && write !== null;
+const isOpen: (request: Parameters<Script>[0]) => boolean = ({ open }) => open !== undefined && open !== null;
+
+/** The member of the newest stream says that it is about to stop. */
+function sendAway(): BookStream {
+  const stream = must(h.book.streams.at(-1), 'stream of the session');
+  stream.send({ going: {} });
+  return stream;
+}
+
+async function registered(session: Session, id: string): Promise<void> {
+  await h.settled(session.register(web(id)), `registration of ${id}`);
+}
+
+describe('a session whose member is about to stop', () => {
+  it('opens its next stream beside the present one, and writes all the while', async () => {
+    let held: (() => void) | undefined;
+    const a = await h.member();
+    const b = await h.member((request, at) => {
+      if (!isOpen(request) || held !== undefined) return false;
+      held = () => at.send(...at.carryOut(request));
+      return true;
+    });
+    const session = h.session([a, b]);
+    await registered(session, '1');
+    sendAway();
+    await h.until(() => held !== undefined, 'the next stream');
+    await registered(session, '2');
+    expect([a.openStreams, b.openStreams, h.book.left]).toEqual([1, 1, 0]);
+    held?.();
+    await h.until(() => a.openStreams === 0, 'the first stream is left');
+    await registered(session, '3');
+    expect(h.book.writes.map(({ sequence }) => sequence)).toEqual([1, 2, 3]);
+    expect([b.openStreams, h.book.left, session.size]).toEqual([1, 1, 3]);
+    expect(session.told).toMatchObject({ states: ['live'], trouble: [], lost: [], restored: [], ended: [] });
+  });
+
+  it('asks the others in turn where one is not there', async () => {
+    const a = await h.member();
+    const b = await h.member();
+    const c = await h.member();
+    const session = h.session([a, b, c]);
+    await registered(session, '1');
+    b.kill();
+    sendAway();
+    await h.until(() => c.openStreams === 1 && a.openStreams === 0, 'the session is with the third');
+    expect(session.told.trouble).toEqual([]);
+  });
+
+  it('waits 300 ms for one that is silent, while there is a third', async () => {
+    const a = await h.member();
+    const b = await h.member((request) => isOpen(request));
+    const c = await h.member();
+    const session = h.session([a, b, c]);
+    await registered(session, '1');
+    sendAway();
+    const startMs = h.clock.monotonicMs();
+    await h.until(() => a.openStreams === 0, 'the session is with another one');
+    const tookMs = h.clock.monotonicMs() - startMs;
+    expect([b.streams, c.openStreams, tookMs >= 300, tookMs < 900]).toEqual([1, 1, true, true]);
+    expect(session.told.trouble).toEqual([]);
+  });
+
+  it('has a write applied once that was under way when it went', async () => {
+    let swallowed = 0;
+    const a = await h.member((request, at) => {
+      if (!isWrite(request) || swallowed > 0) return false;
+      swallowed += 1;
+      at.carryOut(request);
+      at.send({ going: {} });
+      return true;
+    });
+    const b = await h.member();
+    const session = h.session([a, b]);
+    const answer = await h.settled(session.register(web('1')), 'the registration');
+    expect([answer.replaced, h.book.revision, b.openStreams]).toEqual([false, answer.incarnation, 1]);
+  });
+
+  it('is not lost where the next member has it already, and has not said so', async () => {
+    let silent = true;
+    const a = await h.member();
+    const b = await h.member((request, at) => {
+      if (!silent || !isOpen(request)) return false;
+      at.carryOut(request);
+      return true;
+    });
+    const session = h.session([a, b]);
+    await registered(session, '1');
+    const first = sendAway();
+    await h.until(() => b.openStreams === 1, 'the next stream');
+    first.fail('SESSION_TAKEN');
+    await h.until(() => a.openStreams === 0, 'the first stream is over');
+    silent = false;
+    await registered(session, '2');
+    expect(session.told.ended).toEqual([]);
+    expect(session.size).toBe(2);
+  });
+
+  it('is ended where it was closed on the way', async () => {
+    const a = await h.member();
+    const b = await h.member((request) => isOpen(request));
+    const session = h.session([a, b]);
+    await registered(session, '1');
+    sendAway();
+    await h.until(() => b.openStreams === 1, 'the next stream');
+    await h.settled(session.close(), 'the end');
+    expect([h.book.closed.length, h.book.instances.size]).toEqual([1, 0]);
+  });
+});
+
+describe('a session that had to leave its first member', () => {
+  /** Its first member dies and comes back. */
+  async function driven(a: FakeMember, others: readonly FakeMember[], script?: Script) {
+    const session = h.session([a, ...others]);
+    await registered(session, '1');
+    const startMs = h.clock.monotonicMs();
+    await h.until(() => h.clock.monotonicMs() > startMs + 5_000, 'five seconds', 20);
+    a.kill();
+    await registered(session, '2');
+    const leftMs = h.clock.monotonicMs();
+    const again = await h.member(script, a.port);
+    return { session, again, leftMs };
+  }
+
+  it('comes back after 5 to 10 s, without a break', async () => {
+    const b = await h.member();
+    const { session, again, leftMs } = await driven(await h.member(), [b]);
+    await h.until(() => again.openStreams === 1 && b.openStreams === 0, 'the session is back', 20);
+    const awayMs = h.clock.monotonicMs() - leftMs;
+    expect([awayMs > 4_900, awayMs < 11_000]).toEqual([true, true]);
+    await registered(session, '3');
+    expect(session.told.trouble).toHaveLength(1);
+  });
+
+  it('stays where that one does not take it, and tries again later each time', async () => {
+    const tries: number[] = [];
+    const b = await h.member();
+    const { session } = await driven(await h.member(), [b], (request, at) => {
+      if (!isOpen(request)) return false;
+      tries.push(h.clock.monotonicMs());
+      at.fail('OVERLOADED');
+      return true;
+    });
+    await h.until(() => tries.length === 4, 'four tries', 50);
+    const gaps = tries.slice(1).map((ms, i) => ms - (tries[i] ?? 0));
+    for (const [i, gap] of gaps.entries()) expect(gap).toBeGreaterThanOrEqual(10_000 * 2 ** i);
+    await registered(session, '3');
+    expect([b.openStreams, session.told.trouble.length]).toEqual([1, 1]);
+  });
+});
+
+describe('many sessions that come back to a silent member', () => {
+  it('try it sixteen at a time, and hold up no session that has none', async () => {
+    const b = await h.member();
+    const a = await h.member();
+    const client = h.client([a.address, b.address]);
+    const sessions = Array.from({ length: 60 }, () => h.open(client, { ttlMs: 9_000 }));
+    await h.until(() => sessions.every(({ state }) => state === 'live'), 'all sessions');
+    a.kill();
+    await h.until(() => b.openStreams === 60, 'all are with the other member');
+    const again = await h.member((request) => isOpen(request), a.port);
+    let most = 0;
+    const lookMs = h.clock.monotonicMs() + 14_000;
+    await h.until(
+      () => {
+        most = Math.max(most, again.openStreams);
+        return h.clock.monotonicMs() > lookMs;
+      },
+      'fourteen seconds',
+      20,
+    );
+    expect(most).toBeGreaterThan(clientLimits.sessionHomecomingsMax / 2);
+    expect(most).toBeLessThanOrEqual(clientLimits.sessionHomecomingsMax);
+  });
+});
+
+describe('a write that a member does not answer', () => {
+  it('goes to another member after 3 s, though this one answers signs of life', async () => {
+    const a = await h.member(isWrite);
+    const b = await h.member();
+    const session = h.session([a, b], { ttlMs: 30_000 });
+    await h.until(() => session.state === 'live', 'the session');
+    const sinceMs = h.clock.monotonicMs();
+    await registered(session, '1');
+    const tookMs = h.clock.monotonicMs() - sinceMs;
+    expect([tookMs > 2_990, tookMs < 4_000]).toEqual([true, true]);
+    expect(session.told.trouble[0]?.message).toMatch(/left a write without an answer for 3\d\d\d ms/);
+  });
+
+  it('is waited for longer each time where every member takes as long', async () => {
+    const sentMs: number[] = [];
+    const late: Script = (request) => {
+      if (!isWrite(request) || sentMs.length >= 3) return false;
+      sentMs.push(h.clock.monotonicMs());
+      return true;
+    };
+    const session = h.session([await h.member(late), await h.member(late)], { ttlMs: 60_000 });
+    await h.settled(session.register(web('1')), 'the registration');
+    const [first = 0, second = 0, third = 0] = sentMs;
+    expect([second - first >= 3_000, third - second >= 6_000]).toEqual([true, true]);
+  });
+
+  it('waits for the only member there is', async () => {
+    let swallowed: (() => void) | undefined;
+    const a = await h.member((request, at) => {
+      if (!isWrite(request)) return false;
+      swallowed = () => at.send(...at.carryOut(request));
+      return true;
+    });
+    const session = h.session([a], { ttlMs: 30_000 });
+    const registration = session.register(web('1'));
+    await h.until(() => swallowed !== undefined, 'the write');
+    const startMs = h.clock.monotonicMs();
+    await h.until(() => h.clock.monotonicMs() > startMs + 8_000, 'eight seconds', 50);
+    swallowed?.();
+    await h.settled(registration, 'the registration');
+    expect(session.told.trouble).toEqual([]);
+  });
+});

@@ -1,0 +1,23 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { grpcLimits } from '../../../src/grpc/limits.ts';
+import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
+
+let harness: Harness;
+let client: RollcallClient;
+afterEach(async () => {
+  client.close();
+  await harness.stop();
+});
+
+describe('more keepers of leases than a connection has streams', () => {
+  it('are all served, and calls beside them', async () => {
+    harness = await Harness.start();
+    client = new RollcallClient({ servers: `127.0.0.1:${harness.port}`, callTimeoutMs: 5_000 });
+    const keepers = grpcLimits.streamsPerConnectionMax + 2;
+    // The registry of the harness renews these. A keeper that has lost its lease closes its stream.
+    for (let i = 0; i < keepers; i++) client.keepAlive({ leaseIds: [110 * i + 1] });
+    await until(() => harness.observer.streams.KeepAlive === keepers, 'all streams are open');
+    expect((await client.status()).memberId).toBe('a');
+  });
+});

@@ -1,0 +1,102 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { until } from '../../kit/doubles/fake-member.ts';
+import { client, delta, endAll, K, member, put, snapshot, take } from './watch-harness.ts';
+
+afterEach(endAll);
+
+describe('acknowledgements of a watch', () => {
+  it('say what the reader has come back from, not what is in its hands, at most every 100 ms', async () => {
+    const acks: [number, number][] = [];
+    let go: () => void = () => undefined;
+    const a = await member(
+      (_, send) => {
+        send(snapshot(5, '1'));
+        send(delta(5, 6, put('2', 6)));
+        go = () => {
+          for (let to = 7; to < 30; to++) send(delta(to - 1, to, put('3', to)));
+        };
+      },
+      [],
+      acks,
+    );
+    const watch = client(a.address).watch();
+    await take(watch, 2);
+    await until(() => acks.length > 0, 'the first');
+    expect(acks).toEqual([[1, 5]]);
+    const startMs = performance.now();
+    go();
+    await take(watch, 23);
+    const next = watch.next();
+    await until(() => acks.at(-1)?.[1] === 29, 'the last');
+    const allowed = 2 + Math.ceil((performance.now() - startMs) / 100);
+    expect(acks.length).toBeLessThanOrEqual(allowed);
+    const revisions = acks.map(([, revision]) => revision);
+    expect(revisions).toEqual([...revisions].sort((one, other) => one - other));
+    watch.close();
+    await next;
+  });
+
+  it('follow progress that the reader is not told, once it waits', async () => {
+    const acks: [number, number][] = [];
+    const a = await member(
+      (_, send) => {
+        send(snapshot(5));
+        send({ kind: K.WATCH_BATCH_KIND_PROGRESS, fromRevision: 5, toRevision: 8 });
+      },
+      [],
+      acks,
+    );
+    const watch = client(a.address).watch();
+    await take(watch, 1);
+    void watch.next();
+    await until(() => acks.length > 0 && acks.at(-1)?.[1] !== 5, 'the acknowledgement');
+    expect(acks.at(-1)).toEqual([1, 8]);
+  });
+
+  it('say nothing on a new stream of what it has not brought, nor where they are not wanted', async () => {
+    const first: [number, number][] = [];
+    const second: [number, number][] = [];
+    let more: () => void = () => undefined;
+    const a = await member((_, send) => send(snapshot(5, '1')), [], first);
+    const b = await member(
+      ({ resumeRevision = 0 }, send) => {
+        more = () => send(delta(resumeRevision ?? 0, 9, put('2', 9)));
+      },
+      [],
+      second,
+    );
+    const c = client(a.address, b.address);
+    const watch = c.watch();
+    await take(watch, 1);
+    const next = watch.next();
+    await until(() => first.length === 1, 'the acknowledgement');
+    a.kill();
+    await until(() => b.streams === 1, 'the other member');
+    await new Promise((resolve) => setTimeout(resolve, 150));
+    expect(second).toEqual([]);
+    more();
+    await next;
+    void watch.next();
+    await until(() => second.length === 1, 'the acknowledgement');
+    // Ids are never used again.
+    expect(second).toEqual([[2, 9]]);
+  });
+
+  it('are not said where they are not wanted, nor for a watch that ends with its snapshot', async () => {
+    const acks: [number, number][] = [];
+    const a = await member(
+      (_, send) => {
+        send(snapshot(5, '1'));
+        send(delta(5, 6, put('2', 6)));
+      },
+      [],
+      acks,
+    );
+    const c = client(a.address);
+    await take(c.watch({ once: true }), 2);
+    await take(c.watch({ acks: false }), 2);
+    await take(c.watch(), 2);
+    await until(() => acks.length === 1, 'the acknowledgement of the last');
+    expect(acks).toEqual([[3, 5]]);
+  });
+});

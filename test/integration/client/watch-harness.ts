@@ -1,0 +1,92 @@
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { WatchBatch } from '../../../src/client/types.ts';
+import type { Watch } from '../../../src/client/watch/watch.ts';
+import type { rollcall } from '../../../src/gen/rollcall.js';
+import type { Stream } from '../../kit/doubles/fake-member.ts';
+import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+
+export type Create = rollcall.v1.WatchCreate.$Properties;
+export type Response = rollcall.v1.WatchResponse.$Properties;
+
+export const K = v1.WatchBatchKind;
+export const members: FakeMember[] = [];
+export const clients: RollcallClient[] = [];
+
+/** A member whose watches are answered by `answer`, which may send as often as it likes. */
+export async function member(
+  answer: (create: Create, send: (response: Response) => void, stream: Stream) => void,
+  creates: Create[] = [],
+  acks: [number, number][] = [],
+): Promise<FakeMember> {
+  const started = await FakeMember.start({
+    watch: (stream) => {
+      stream.on('data', (bytes: Buffer) => {
+        const { create, ack } = v1.WatchRequest.decode(bytes);
+        if (ack !== undefined && ack !== null) acks.push([ack.watchId ?? 0, ack.revision ?? 0]);
+        if (create === undefined || create === null) return;
+        creates.push(create);
+        const { watchId = 0 } = create;
+        const send = (response: Response): void =>
+          void stream.write(Buffer.from(v1.WatchResponse.encode({ watchId, ...response }).finish()));
+        answer(create, send, stream);
+      });
+    },
+  });
+  members.push(started);
+  return started;
+}
+
+export function client(...servers: readonly string[]): RollcallClient {
+  const made = new RollcallClient({ spread: false, servers });
+  clients.push(made);
+  return made;
+}
+
+/** To be called after each test. */
+export function endAll(): void {
+  for (const made of clients.splice(0)) made.close();
+  for (const started of members.splice(0)) started.kill();
+}
+
+export function put(id: string, revision: number): rollcall.v1.WatchEvent.$Properties {
+  return {
+    kind: v1.WatchEventKind.WATCH_EVENT_KIND_PUT,
+    revision,
+    instance: { spec: { service: 'web', id }, meta: { incarnation: revision, modifyRevision: revision } },
+  };
+}
+
+export function gone(id: string, revision: number): rollcall.v1.WatchEvent.$Properties {
+  return {
+    kind: v1.WatchEventKind.WATCH_EVENT_KIND_DELETE,
+    revision,
+    key: { namespace: 'default', service: 'web', id },
+    cause: v1.RemovalCause.REMOVAL_CAUSE_LEASE_EXPIRED,
+  };
+}
+
+export const snapshot = (to: number, ...ids: string[]): Response => ({
+  kind: K.WATCH_BATCH_KIND_SNAPSHOT,
+  toRevision: to,
+  events: ids.map((id) => put(id, to)),
+});
+export const delta = (from: number, to: number, ...events: rollcall.v1.WatchEvent.$Properties[]): Response => ({
+  kind: K.WATCH_BATCH_KIND_DELTA,
+  fromRevision: from,
+  toRevision: to,
+  events,
+});
+
+/** The next batches of a watch. */
+export async function take(watch: Watch, count: number): Promise<WatchBatch[]> {
+  const batches: WatchBatch[] = [];
+  while (batches.length < count) {
+    const { value, done } = await watch.next();
+    if (done === true) throw new Error(`the watch ended after ${batches.length} of ${count} batches`);
+    batches.push(value);
+  }
+  return batches;
+}
+
+export const steps = (batches: readonly WatchBatch[]) => batches.map(({ kind, from, to }) => `${kind} ${from}-${to}`);
+export const held = (watch: Watch) => [...watch.instances.keys()];

@@ -1,0 +1,131 @@
+// Ports of a member that are not the one for clients.
+import { createServer } from 'node:http';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { newAuthority } from '../../../src/cli/serve/authority.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { Member } from '../../kit/support/transport/member.ts';
+import { grpcTwin } from '../../kit/support/transport/twins.ts';
+
+const ends: (() => unknown)[] = [];
+const header = { revision: 7, member: 'a' };
+let good: FakeMember;
+beforeEach(async () => {
+  good = await FakeMember.start({
+    unary: () => v1.ListServicesResponse.encode({ header }),
+    watch: (stream) => {
+      stream.on('data', (bytes: Buffer) => {
+        const { create } = v1.WatchRequest.decode(bytes);
+        const snapshot = { watchId: create?.watchId ?? 0, kind: 1, toRevision: 5 };
+        if (create) stream.write(Buffer.from(v1.WatchResponse.encode(snapshot).finish()));
+      });
+    },
+    session: (stream) => {
+      const opened = { header, sessionId: 3, ttlMs: 10_000 };
+      stream.once('data', () => stream.write(Buffer.from(v1.SessionResponse.encode({ opened }).finish())));
+    },
+  });
+  ends.push(() => good.kill());
+});
+afterEach(async () => {
+  for (const end of ends.splice(0).reverse()) await end();
+});
+
+/** Where members listen for each other. */
+async function peerPort(): Promise<string> {
+  const a = await new Member(grpcTwin(), 'a').start();
+  a.join([], { clientAddress: '127.0.0.1:7410' });
+  ends.push(() => a.transport.stop(0));
+  return a.address;
+}
+
+/** The same of an earlier version, which says nothing of itself. */
+async function earlierPeerPort(): Promise<string> {
+  const server = new Server();
+  ends.push(() => server.forceShutdown());
+  const port = await new Promise<number>((resolve, reject) => {
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
+      error === null ? resolve(bound) : reject(error),
+    );
+  });
+  return `127.0.0.1:${port}`;
+}
+
+async function httpPort(): Promise<string> {
+  const server = createServer((_, response) => response.end());
+  ends.push(() => server.close());
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** As that of a member without TLS. */
+async function endingPort(): Promise<string> {
+  const server = createTcpServer((socket) => socket.end());
+  ends.push(() => server.close());
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function client(...servers: readonly string[]): RollcallClient {
+  return clientWith({ servers });
+}
+
+function clientWith(options: ClientOptions): RollcallClient {
+  const made = new RollcallClient({ spread: false, failFast: true, ...options });
+  ends.push(() => made.close());
+  return made;
+}
+
+describe.each([
+  ['for the members among each other', peerPort, /clients connect to 127\.0\.0\.1:7410/],
+  ['of that kind on an earlier version', earlierPeerPort, /this is not the client port of a member.*listen\.client/],
+  ['for HTTP', httpPort, /this is not a gRPC port.*listen\.client/],
+])('a port %s', (_, start, explanation) => {
+  it('is explained at once', async () => {
+    const address = await start();
+    const startMs = performance.now();
+    const error: unknown = await client(address)
+      .listServices()
+      .catch((thrown: unknown) => thrown);
+    expect(performance.now() - startMs).toBeLessThan(2_000);
+    expect(error).toBeInstanceOf(ClientError);
+    expect((error as ClientError).message).toMatch(explanation);
+    expect((error as ClientError).message).toContain(address);
+  });
+
+  it('is passed over where a member follows', async () => {
+    const made = client(await start(), good.address);
+    expect((await made.listServices()).header.revision).toBe(7);
+  });
+
+  it('is passed over by a watch and by a session', async () => {
+    const address = await start();
+    expect((await client(address, good.address).watch().next()).value?.to).toBe(5);
+    const live = new Promise<void>((resolve, reject) => {
+      const onState = (state: string): void => void (state === 'live' && resolve());
+      client(address, good.address).openSession({ onState, onEnded: reject });
+    });
+    await live;
+  });
+});
+
+describe('a client with TLS', () => {
+  it.each([
+    ['for gRPC without TLS', () => Promise.resolve(good.address), /this port does not use TLS, and this client does/],
+    ['that ends the connection', endingPort, /perhaps this port does not use TLS/],
+    ['for HTTP', httpPort, /this port does not use TLS, and this client does/],
+  ])('explains a port %s, also if nothing listens at the next address', async (_, start, explanation) => {
+    const { certificate } = await newAuthority('test', Date.now());
+    const servers = [await start(), await deadAddress()];
+    const made = clientWith({ servers, tls: { ca: certificate } });
+    const told = expect.objectContaining({ reason: 'UNREACHABLE', message: expect.stringMatching(explanation) });
+    await expect(made.listServices()).rejects.toEqual(told);
+    await expect(made.watch().next()).rejects.toEqual(told);
+    const ended = new Promise((resolve) => made.openSession({ onEnded: resolve }));
+    expect(await ended).toEqual(told);
+  });
+});

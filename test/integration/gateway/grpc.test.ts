@@ -1,0 +1,254 @@
+import { once } from 'node:events';
+import { createServer as createHttp1Server } from 'node:http';
+import { type ClientHttp2Stream, connect, constants, createServer, type ServerHttp2Stream } from 'node:http2';
+import type { AddressInfo, Socket } from 'node:net';
+import * as grpc from '@grpc/grpc-js';
+import { afterEach, describe, expect, it } from 'vitest';
+import { gatewayBounds } from '../../../src/gateway/gateway-server.ts';
+import { http2Bounds } from '../../../src/gateway/http2-server.ts';
+import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
+import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
+
+const closing: (() => void)[] = [];
+
+afterEach(() => {
+  for (const close of closing.splice(0).reverse()) close();
+});
+
+async function service(): Promise<ChattyService> {
+  const started = await ChattyService.start();
+  closing.push(() => started.kill());
+  return started;
+}
+
+async function gatewayTo(
+  instances: readonly { readonly port: number }[],
+  options: Omit<TestGatewayOptions, 'ports'> = {},
+): Promise<TestGateway> {
+  const gateway = await TestGateway.start({ ...options, ports: instances.map(({ port }) => port) });
+  closing.push(() => gateway.stop());
+  return gateway;
+}
+
+function clientOf(gateway: TestGateway, options?: grpc.ClientOptions): ChattyClient {
+  const client = new ChattyClient(gateway.port, options);
+  closing.push(() => client.close());
+  return client;
+}
+
+describe('a gRPC call through the gateway', () => {
+  it('reaches the service that the authority or the metadata names, without what is for the gateway', async () => {
+    const instance = await service();
+    const gateway = await gatewayTo([instance]);
+    expect(String(await clientOf(gateway).call('echo', Buffer.from('hello')))).toBe('hello');
+    const metadata = { 'rollcall-service': 'greeter', 'rollcall-token': 'secret', authorization: 'Bearer own' };
+    expect(String(await clientOf(gateway, {}).call('echo', Buffer.from('again'), metadata))).toBe('again');
+    const [, seen] = instance.seen;
+    expect(seen?.getMap()).toMatchObject({ authorization: 'Bearer own', via: '2 gateway-1' });
+    expect(Object.keys(seen?.getMap() ?? {}).filter((name) => name.startsWith('rollcall-'))).toEqual([]);
+    await expect
+      .poll(() => gateway.reports)
+      .toMatchObject([
+        { service: 'greeter', caller: '-', path: '/test.Chatty/Echo', status: 200 },
+        { service: 'greeter', caller: 'shop', path: '/test.Chatty/Echo', status: 200 },
+      ]);
+    expect(gateway.greeter.calls).toBe(0);
+  });
+
+  it('brings back status, message and details', async () => {
+    const client = clientOf(await gatewayTo([await service()]));
+    const error = (await client.call('fail').catch((reason: unknown) => reason)) as grpc.ServiceError;
+    expect([error.code, error.details]).toEqual([failure.code, failure.message]);
+    expect(error.metadata.get('grpc-status-details-bin')).toEqual([failure.details]);
+  });
+
+  it('streams in both directions while neither side has ended', async () => {
+    const client = clientOf(await gatewayTo([await service()]));
+    const chat = client.chat();
+    for (const text of ['one', 'two']) {
+      chat.write(Buffer.from(text));
+      expect(String((await once(chat, 'data'))[0])).toBe(text);
+    }
+    const status = new Promise<grpc.StatusObject>((resolve) => chat.on('status', resolve));
+    chat.end();
+    expect((await status).code).toBe(grpc.status.OK);
+  });
+
+  it('is cancelled at the instance when its caller gives up, by deadline or by itself', async () => {
+    const instance = await service();
+    // The gateway's own limit must not be what ends the calls.
+    const gateway = await gatewayTo([instance], { timeoutMs: 600_000 });
+    await expect(clientOf(gateway).call('hang', undefined, {}, 2_000)).rejects.toMatchObject({
+      code: grpc.status.DEADLINE_EXCEEDED,
+    });
+    await expect.poll(() => instance.cancelled).toBe(1);
+    const chat = clientOf(gateway).chat();
+    chat.on('error', () => undefined).write(Buffer.from('one'));
+    await once(chat, 'data');
+    chat.cancel();
+    await expect.poll(() => instance.chatsLeft).toBe(1);
+    expect(gateway.greeter.failed).toEqual([]);
+  });
+});
+
+/** An instance that speaks HTTP/2 in its own way. */
+async function rawInstance(
+  onStream: (stream: ServerHttp2Stream, socket: Socket | undefined) => void,
+): Promise<{ readonly port: number }> {
+  let last: Socket | undefined;
+  const server = createServer().listen(0, '127.0.0.1');
+  server.on('connection', (socket: Socket) => (last = socket));
+  server.on('stream', (stream) =>
+    onStream(
+      stream.on('error', () => undefined),
+      last,
+    ),
+  );
+  closing.push(() => server.close());
+  await once(server, 'listening');
+  return server.address() as AddressInfo;
+}
+
+describe('a gRPC call goes to another instance', () => {
+  const message = Buffer.alloc(20_000, 'x');
+
+  it('if there is no connection, or if the first one refuses it after it was sent', async () => {
+    const gone = await rawInstance(() => undefined);
+    closing.pop()?.();
+    const refuses = await rawInstance((stream) => {
+      stream.resume().once('end', () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+    });
+    const gateway = await gatewayTo([gone, refuses, await service()]);
+    expect(await clientOf(gateway).call('echo', message)).toEqual(message);
+    expect(gateway.greeter.failed).toEqual([`${gone.port}`, `${refuses.port}`]);
+  });
+
+  it('not if the first one may have read it', async () => {
+    const breaks = await rawInstance((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR));
+    const other = await service();
+    const client = clientOf(await gatewayTo([breaks, other]));
+    await expect(client.call('echo', message)).rejects.toMatchObject({ code: grpc.status.INTERNAL });
+    const leaves = await rawInstance((_, socket) => socket?.destroy());
+    await expect(clientOf(await gatewayTo([leaves, other])).call('echo', message)).rejects.toMatchObject({
+      code: grpc.status.UNAVAILABLE,
+      details: expect.stringContaining('the call to greeter has failed'),
+    });
+    expect(other.seen).toEqual([]);
+  });
+
+  it('while an instance drains: no call is lost', async () => {
+    const [first, second] = [await service(), await service()];
+    const client = clientOf(await gatewayTo([first, second]));
+    let isDrained = false;
+    const lane = async (): Promise<void> => {
+      while (!isDrained) await client.call('echo', message);
+    };
+    const lanes = Array.from({ length: 8 }, lane);
+    await expect.poll(() => first.seen.length, { timeout: 20_000 }).toBeGreaterThan(50);
+    await first.drain();
+    isDrained = true;
+    await Promise.all(lanes);
+    await client.call('echo', message);
+    expect(second.seen.length).toBeGreaterThan(0);
+  });
+});
+
+/** Resolves with the number once it stands still. */
+async function settled(value: () => number): Promise<number> {
+  let last = -1;
+  const isStill = (): boolean => last === (last = value()) && last > 0;
+  await expect.poll(isStill, { interval: 200, timeout: 20_000 }).toBe(true);
+  return last;
+}
+
+describe('callers of the gateway', () => {
+  const readers = 20;
+  /** Windows and buffers of one call. */
+  const heldBytesMax = 512 * 1024;
+
+  function rawCalls({ port }: TestGateway, path: string): readonly ClientHttp2Stream[] {
+    const session = connect(`http://127.0.0.1:${port}`);
+    closing.push(() => session.destroy());
+    const headers = { ':method': 'POST', ':path': path, ':authority': 'greeter', 'content-type': 'application/grpc' };
+    return Array.from({ length: readers }, () =>
+      session.request(headers, { endStream: false }).on('error', () => undefined),
+    );
+  }
+
+  it('that read nothing cost little memory', async () => {
+    const instance = await service();
+    const gateway = await gatewayTo([instance]);
+    for (const call of rawCalls(gateway, '/test.Chatty/Flood')) call.end(Buffer.alloc(5));
+    expect(await settled(() => instance.flooded)).toBeLessThan(readers * heldBytesMax);
+    const text = Buffer.from('others go on');
+    expect(await clientOf(gateway).call('echo', text)).toEqual(text);
+  });
+
+  it('that send more than an instance reads have to wait', async () => {
+    const gateway = await gatewayTo([await rawInstance(() => undefined)]);
+    let taken = 0;
+    for (const call of rawCalls(gateway, '/test.Chatty/Chat')) {
+      const part = Buffer.alloc(16 * 1024);
+      const more = (error?: Error | null): void => {
+        if (error) return;
+        taken += part.length;
+        call.write(part, more);
+      };
+      more();
+    }
+    expect(await settled(() => taken)).toBeLessThan(readers * heldBytesMax);
+  });
+
+  it('may send headers up to a size', async () => {
+    const client = clientOf(await gatewayTo([await service()]));
+    const withHeader = (bytes: number): Promise<Buffer> =>
+      client.call('echo', Buffer.from('x'), { 'x-large': 'x'.repeat(bytes) });
+    await withHeader(gatewayBounds.headerBytesMax - 1_024);
+    await expect(withHeader(gatewayBounds.headerBytesMax)).rejects.toMatchObject({
+      code: grpc.status.RESOURCE_EXHAUSTED,
+    });
+  });
+
+  it('may have so many calls on one connection; others wait', async () => {
+    const instance = await service();
+    const client = clientOf(await gatewayTo([instance]));
+    await client.call('echo');
+    const calls = Array.from({ length: http2Bounds.streamsMax }, () => client.chat().on('error', () => undefined));
+    for (const call of calls) call.write(Buffer.from('x'));
+    await Promise.all(calls.map((call) => once(call, 'data')));
+    const waiting = client.call('echo', Buffer.from('waited'));
+    const inTime = client.call('echo', Buffer.alloc(0), {}, 200);
+    await expect(inTime).rejects.toMatchObject({ code: grpc.status.DEADLINE_EXCEEDED });
+    calls[0]?.cancel();
+    expect(String(await waiting)).toBe('waited');
+  });
+});
+
+describe('the gateway tells gRPC callers', () => {
+  it('that an instance fails, and its log which one does not speak gRPC', async () => {
+    const server = createHttp1Server().listen(0, '127.0.0.1');
+    closing.push(() => server.close());
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const gateway = await gatewayTo([{ port }]);
+    await expect(clientOf(gateway).call('echo')).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE });
+    await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection broke off`);
+  });
+
+  it('why it refuses a call', async () => {
+    const gateway = await gatewayTo([await service()], { anonymous: false, callsPerSecond: 1 });
+    const refusal = (metadata: Record<string, string>): Promise<unknown> =>
+      clientOf(gateway)
+        .call('echo', undefined, metadata)
+        .catch((error: unknown) => error);
+    expect(await refusal({})).toMatchObject({ code: grpc.status.UNAUTHENTICATED });
+    const known = { 'rollcall-token': 'secret' };
+    expect(await refusal({ ...known, 'rollcall-service': 'shop' })).toMatchObject({
+      code: grpc.status.NOT_FOUND,
+      details: expect.stringContaining('does not serve shop'),
+    });
+    expect(await refusal({ ...known, via: '2 gateway-1' })).toMatchObject({ code: grpc.status.FAILED_PRECONDITION });
+    await clientOf(gateway).call('echo', undefined, known);
+    expect(await refusal(known)).toMatchObject({ code: grpc.status.RESOURCE_EXHAUSTED });
+  });
+});

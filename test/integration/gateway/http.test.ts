@@ -1,0 +1,291 @@
+import { once } from 'node:events';
+import {
+  Agent,
+  createServer,
+  request as send,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+} from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { afterEach, describe, expect, it } from 'vitest';
+import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { RetryBudget } from '../../../src/balance/retries.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
+import type { CallReport } from '../../../src/gateway/call-record.ts';
+import { GatewayServer } from '../../../src/gateway/gateway-server.ts';
+import { PickedService } from '../../kit/doubles/picked-service.ts';
+import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
+
+const clock = new SystemClock();
+const servers: Server[] = [];
+
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+async function listen(server: Server): Promise<number> {
+  servers.push(server);
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+const serve = (listener: RequestListener): Promise<number> => listen(createServer(listener));
+
+async function closedPort(): Promise<number> {
+  const port = await serve(() => undefined);
+  await new Promise((resolve) => servers.pop()?.close(resolve));
+  return port;
+}
+
+interface Gateway {
+  readonly url: string;
+  readonly port: number;
+  readonly web: PickedService;
+  readonly reports: CallReport[];
+}
+
+async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
+  const web = new PickedService(...ports);
+  const reports: CallReport[] = [];
+  const gate = new RateLimit(Infinity, clock);
+  const service = { name: 'web', resolver: web, budget: new RetryBudget(), timeoutMs: 5_000, gate, host: '' };
+  const gateway = new GatewayServer({
+    services: new Map([['web', service]]),
+    callers: new KnownCallers(new Map([['secret', { name: 'shop', hasToken: true, gate }]]), {
+      name: 'anonymous',
+      hasToken: false,
+      gate,
+    }),
+    answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
+    forwardJson: () => expect.fail('no instance speaks gRPC'),
+    pseudonym: 'gateway-1',
+    isSecure: false,
+    trustedProxies: [],
+    allowedOrigins: [],
+    clock,
+    random: new SeededRandom(1),
+    onCall: (report) => reports.push(report),
+    onFault: (error) => expect(error).toBeUndefined(),
+  });
+  const port = await listen(gateway.server);
+  return { url: `http://127.0.0.1:${port}`, port, web, reports };
+}
+
+const echo: RequestListener = (request, response) => {
+  response.setHeader('content-type', 'application/json');
+  response.end(JSON.stringify({ method: request.method, url: request.url, headers: request.headers }));
+};
+
+describe('a call through the gateway', () => {
+  it('reaches an instance with its headers, but not those of the connection or the token', async () => {
+    const { reports, url } = await gatewayTo(await serve(echo));
+    const headers = { 'rollcall-token': 'secret', authorization: 'Bearer of-the-service', 'x-own': '1' };
+    const answer = (await (await fetch(`${url}/web/a%20b?c=d`, { headers })).json()) as { headers: object };
+    expect(answer).toMatchObject({ method: 'GET', url: '/a%20b?c=d' });
+    expect(answer.headers).toMatchObject({
+      authorization: 'Bearer of-the-service',
+      'x-own': '1',
+      via: '1.1 gateway-1',
+      'x-forwarded-for': '127.0.0.1',
+      'x-forwarded-prefix': '/web',
+    });
+    expect(answer.headers).not.toHaveProperty('rollcall-token');
+    expect(reports).toMatchObject([{ service: 'web', caller: 'shop', method: 'GET', path: '/web/a%20b', status: 200 }]);
+  });
+
+  it('drops what Connection names', async () => {
+    const { port } = await gatewayTo(await serve(echo));
+    const headers = { connection: 'close, X-Secret', 'x-secret': '1', te: 'trailers' };
+    const [answer] = (await once(send({ port, path: '/web/', headers }).end(), 'response')) as [IncomingMessage];
+    const { headers: seen } = JSON.parse(await text(answer)) as { headers: object };
+    expect(Object.keys(seen)).not.toContain('x-secret');
+    expect(Object.keys(seen)).not.toContain('te');
+  });
+
+  it('streams in both directions while neither side has ended', async () => {
+    const { port } = await gatewayTo(await serve((request, response) => request.pipe(response)));
+    const call = send({ port, path: '/web/', method: 'POST' });
+    call.write('one');
+    const [answer] = (await once(call, 'response')) as [IncomingMessage];
+    expect(String((await once(answer, 'data'))[0])).toBe('one');
+    call.write('two');
+    expect(String((await once(answer, 'data'))[0])).toBe('two');
+    call.end();
+    await once(answer.resume(), 'end');
+  });
+
+  it('leaves the connection to the next call if the instance has answered before the end of the body', async () => {
+    const { port } = await gatewayTo(await serve((_, response) => response.writeHead(413).end('too much')));
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    for (const ending of ['first', 'second']) {
+      const call = send({ agent, port, path: '/web/', method: 'POST' });
+      call.write(Buffer.alloc(200_000));
+      const closed = once(call, 'close');
+      const [answer] = (await once(call, 'response')) as [IncomingMessage];
+      call.end(Buffer.alloc(2_000_000));
+      expect([answer.statusCode, await text(answer)]).toEqual([413, 'too much']);
+      await closed;
+      expect(call.reusedSocket).toBe(ending === 'second');
+    }
+    agent.destroy();
+  });
+
+  it('ends at the instance when its caller leaves', async () => {
+    let leave: () => void = () => undefined;
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    const { url, web } = await gatewayTo(
+      await serve((_, response) => void response.writeHead(200).once('close', leave).write('first')),
+    );
+    const abort = new AbortController();
+    await fetch(`${url}/web/`, { signal: abort.signal });
+    expect(web.calls).toBe(1);
+    abort.abort();
+    await left;
+    expect(web.failed).toEqual([]);
+  });
+
+  it('goes to another instance with its body if there was no connection', async () => {
+    const dead = await closedPort();
+    const { url, web } = await gatewayTo(dead, await serve((request, response) => request.pipe(response)));
+    const response = await fetch(`${url}/web/`, { method: 'POST', body: 'x'.repeat(200_000) });
+    expect((await response.text()).length).toBe(200_000);
+    expect(web.failed).toEqual([`${dead}`]);
+  });
+
+  it('is repeated after a break only if it is idempotent', async () => {
+    const breaks = await serve((request) => request.socket.destroy());
+    const works = await serve((_, response) => response.end('ok'));
+    const { url } = await gatewayTo(breaks, works);
+    expect((await fetch(`${url}/web/`)).status).toBe(200);
+    const post = await fetch(`${url}/web/`, { method: 'POST', body: 'pay' });
+    expect([post.status, post.headers.get('content-type')]).toEqual([502, 'application/problem+json']);
+  });
+
+  it('does not reach an instance whose certificate is of an unknown authority', async () => {
+    const nowMs = Date.now();
+    const names = { name: 'web', uri: 'rollcall://client/web', hosts: ['127.0.0.1'], nowMs };
+    const { certificate, key } = await issue(await newAuthority('Nobody knows it', nowMs), names);
+    const server = createHttpsServer({ cert: certificate, key }, (_, response) => response.end('ok'));
+    const { url, web } = await gatewayTo(await listen(server));
+    web.endpoints = web.endpoints.map((each) => ({ ...each, protocol: 'https' }));
+    const answer = await fetch(`${url}/web/`, { headers: { 'rollcall-token': 'secret' } });
+    expect([answer.status, await answer.text()]).toEqual([502, expect.stringMatching(/certificate/)]);
+  });
+
+  it('reads no more of a refusal than it needs to repeat the call elsewhere', async () => {
+    let gone: Promise<unknown> | undefined;
+    const endless = await serve((request, response) => {
+      gone = once(request.socket, 'close');
+      response.writeHead(503);
+      const more = (): void => void (request.socket.destroyed || response.write('busy', () => setImmediate(more)));
+      more();
+    });
+    const { url } = await gatewayTo(endless, await serve((_, response) => response.end('ok')));
+    expect(await (await fetch(`${url}/web/`)).text()).toBe('ok');
+    expect(gone).toBeDefined();
+    await gone;
+  });
+
+  it('is repeated at the same instance if that has just closed an idle connection', async () => {
+    let isFirst = true;
+    const { url, web } = await gatewayTo(
+      await serve((request, response) => {
+        // The second call on this connection finds it closed.
+        request.socket.once('data', () => request.socket.destroy());
+        response.end(isFirst ? 'first' : 'second');
+        isFirst = false;
+      }),
+    );
+    expect(await (await fetch(`${url}/web/`)).text()).toBe('first');
+    expect(await (await fetch(`${url}/web/`)).text()).toBe('second');
+    expect(web.failed).toEqual([]);
+  });
+
+  it('waits only once for an instance that does not answer on a connection that it has used before', async () => {
+    let calls = 0;
+    const port = await serve((_, response) => {
+      if (++calls === 1) response.end('ok');
+    });
+    const gateway = await TestGateway.start({ ports: [port], timeoutMs: 2_000 });
+    const call = () => fetch(`http://127.0.0.1:${gateway.port}/greeter/`);
+    expect(await (await call()).text()).toBe('ok');
+    expect([(await call()).status, calls]).toEqual([504, 2]);
+    gateway.stop();
+  });
+
+  it('is cut off, not ended, if the instance breaks off its answer', async () => {
+    const { url } = await gatewayTo(
+      await serve((_, response) => response.write('half', () => response.socket?.destroy())),
+    );
+    await expect((await fetch(`${url}/web/`)).text()).rejects.toThrow('terminated');
+  });
+});
+
+describe('the gateway refuses', () => {
+  async function refusal(
+    path: string,
+    headers: Record<string, string> = {},
+  ): Promise<{ status: number; detail: string }> {
+    const { url } = await gatewayTo(await serve(echo));
+    const response = await fetch(`${url}${path}`, { headers });
+    const { detail } = (await response.json()) as { detail: string };
+    return { status: response.status, detail };
+  }
+
+  it('services that it does not list, and its own calls', async () => {
+    expect(await refusal('/shop/')).toMatchObject({
+      status: 404,
+      detail: expect.stringContaining('does not serve shop'),
+    });
+    expect(await refusal('/')).toMatchObject({ status: 404 });
+    expect(await refusal('/%/')).toMatchObject({ status: 400 });
+    expect(await refusal('/web/', { via: '1.1 proxy, 1.1 gateway-1' })).toMatchObject({ status: 508 });
+    expect(await refusal('/web/', { 'rollcall-token': 'guessed' })).toMatchObject({ status: 401 });
+  });
+
+  it('a body of ambiguous length', async () => {
+    const { port, web } = await gatewayTo(await serve(echo));
+    const ambiguous = ['Content-Length: 5\r\nTransfer-Encoding: chunked', 'Content-Length: 5\r\nContent-Length: 6'];
+    for (const lengths of ambiguous) {
+      const socket = connect(port, '127.0.0.1');
+      socket.write(`POST /web/ HTTP/1.1\r\nHost: a\r\n${lengths}\r\n\r\n0\r\n\r\n`);
+      expect(await text(socket)).toMatch(/^HTTP\/1.1 400 /);
+    }
+    expect(web.calls).toBe(0);
+  });
+});
+
+describe('a connection through the gateway', () => {
+  it('speaks another protocol until either side ends', async () => {
+    const instance = createServer().on('upgrade', (request, socket) => {
+      socket.write(`HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n${request.url}`);
+      socket.pipe(socket);
+    });
+    const { port, reports, web } = await gatewayTo(await listen(instance));
+    const headers = { connection: 'Upgrade', upgrade: 'echo' };
+    const upgraded = await once(send({ port, path: '/web/ws', headers }).end(), 'upgrade');
+    const [answer, socket, head] = upgraded as [IncomingMessage, Socket, Buffer];
+    expect(answer.headers.upgrade).toBe('echo');
+    expect(String(head) || String((await once(socket, 'data'))[0])).toBe('/ws');
+    socket.write('ping');
+    expect(String((await once(socket, 'data'))[0])).toBe('ping');
+    expect(web.calls).toBe(1);
+    socket.end();
+    await once(socket, 'close');
+    await expect.poll(() => reports).toMatchObject([{ status: 101 }]);
+    expect(web.calls).toBe(0);
+  });
+
+  it('gets the refusal of an instance that speaks no other protocol', async () => {
+    const { port } = await gatewayTo(await serve((_, response) => response.writeHead(403).end('no')));
+    const headers = { connection: 'Upgrade', upgrade: 'echo' };
+    const [answer] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];
+    expect([answer.statusCode, await text(answer)]).toEqual([403, 'no']);
+  });
+});

@@ -1,0 +1,152 @@
+import { once } from 'node:events';
+import { createServer, request as send, type IncomingMessage, type RequestListener, type Server } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { afterEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { parseNetwork } from '../../../src/health/targets.ts';
+import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
+
+const closing: (() => void)[] = [];
+
+afterEach(() => {
+  for (const close of closing.splice(0).reverse()) close();
+});
+
+async function gatewayTo(server: Server, options: Omit<TestGatewayOptions, 'ports'> = {}): Promise<TestGateway> {
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const gateway = await TestGateway.start({ ports: [(server.address() as AddressInfo).port], ...options });
+  closing.push(
+    () => server.close().closeAllConnections(),
+    () => gateway.stop(),
+  );
+  return gateway;
+}
+
+const echo: RequestListener = (request, response) => void response.end(JSON.stringify(request.headers));
+const trustedProxies = [must(parseNetwork('127.0.0.0/8'), 'network')];
+
+describe('an instance behind a proxy and the gateway', () => {
+  const outside = { 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.test', 'x-forwarded-prefix': '/api/' };
+
+  async function seen(headers: Record<string, string>, options: Omit<TestGatewayOptions, 'ports'>): Promise<object> {
+    const { port } = await gatewayTo(createServer(echo), options);
+    return (await (await fetch(`http://127.0.0.1:${port}/greeter/`, { headers })).json()) as object;
+  }
+
+  it('learns from a trusted one which address the caller has asked for', async () => {
+    const expected = { 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.test' };
+    expect(await seen(outside, { trustedProxies })).toMatchObject({
+      ...expected,
+      'x-forwarded-prefix': '/api/greeter',
+    });
+    const forwarded = 'for=192.0.2.1;Proto=https;host="shop.test", for=10.0.0.1;proto=http';
+    expect(await seen({ forwarded }, { trustedProxies })).toMatchObject(expected);
+  });
+
+  it('learns nothing from any other caller', async () => {
+    const { port } = await gatewayTo(createServer(echo));
+    const answer = await fetch(`http://127.0.0.1:${port}/greeter/`, {
+      headers: { ...outside, forwarded: 'proto=https' },
+    });
+    expect(await answer.json()).toMatchObject({
+      'x-forwarded-proto': 'http',
+      'x-forwarded-host': `127.0.0.1:${port}`,
+      'x-forwarded-prefix': '/greeter',
+    });
+  });
+});
+
+describe('a redirect of an instance', () => {
+  it.each([
+    ['/login?next=%2F', '/greeter/login?next=%2F'],
+    ['/', '/greeter/'],
+    ['http://INSTANCE/login#top', '/greeter/login#top'],
+    // Programs that know X-Forwarded-Prefix, and ways to other services.
+    ['/greeter/login', '/greeter/login'],
+    ['/service/greeter/login', '/service/greeter/login'],
+    ['login', 'login'],
+    ['//other.test/login', '//other.test/login'],
+    ['https://other.test/login', 'https://other.test/login'],
+  ])('to %s leads to %s', async (location, expected) => {
+    const server = createServer((request, response) => {
+      response.writeHead(302, { location: location.replace('INSTANCE', request.headers.host ?? '') }).end();
+    });
+    const { port } = await gatewayTo(server, { trustedProxies });
+    const redirect = async (headers: Record<string, string>): Promise<string | null> => {
+      const answer = await fetch(`http://127.0.0.1:${port}/greeter/a`, { redirect: 'manual', headers });
+      return answer.headers.get('location');
+    };
+    expect(await redirect({})).toBe(expected);
+    if (expected === '/greeter/') expect(await redirect({ 'x-forwarded-prefix': '/api' })).toBe('/api/greeter/');
+  });
+});
+
+describe('a page of an allowed origin', () => {
+  const origin = 'https://shop.test';
+
+  it('may ask without a token whether it may call, and read the answers', async () => {
+    const server = createServer((_, response) => response.writeHead(200, { vary: 'Accept' }).end('ok'));
+    const { port } = await gatewayTo(server, { allowedOrigins: [origin], anonymous: false });
+    const url = `http://127.0.0.1:${port}/greeter/`;
+    const asked = { 'access-control-request-method': 'PUT', 'access-control-request-headers': 'rollcall-token' };
+    const question = await fetch(url, { method: 'OPTIONS', headers: { origin, ...asked } });
+    expect([question.status, Object.fromEntries(question.headers)]).toMatchObject([
+      204,
+      {
+        'access-control-allow-origin': origin,
+        'access-control-allow-methods': 'PUT',
+        'access-control-allow-headers': 'rollcall-token',
+      },
+    ]);
+    const answer = await fetch(url, { headers: { origin, 'rollcall-token': 'secret' } });
+    expect([answer.status, answer.headers.get('access-control-allow-origin')]).toEqual([200, origin]);
+    expect(answer.headers.get('vary')).toBe('Accept, Origin');
+    const refusal = await fetch(url, { headers: { origin } });
+    expect([refusal.status, refusal.headers.get('access-control-allow-origin')]).toEqual([401, origin]);
+    const other = await fetch(url, { method: 'OPTIONS', headers: { origin: 'https://other.test', ...asked } });
+    expect([other.status, other.headers.get('access-control-allow-origin')]).toEqual([401, null]);
+  });
+});
+
+describe('a service with a host of its own', () => {
+  it('gets that as Host, and is asked for a certificate of that name', async () => {
+    const plain = await gatewayTo(createServer(echo), { host: 'greeter.test' });
+    const answer = await fetch(`http://127.0.0.1:${plain.port}/greeter/`);
+    expect(await answer.json()).toMatchObject({ host: 'greeter.test' });
+    const names: string[] = [];
+    const SNICallback = (name: string, done: (error: Error | null) => void): void => {
+      names.push(name);
+      done(null);
+    };
+    const secure = await gatewayTo(createHttpsServer({ SNICallback }), { host: 'greeter.test', protocol: 'https' });
+    expect((await fetch(`http://127.0.0.1:${secure.port}/greeter/`)).status).toBe(502);
+    expect(names).toContain('greeter.test');
+  });
+});
+
+describe('callers of the gateway', () => {
+  it('may take it for their proxy, and send the whole address', async () => {
+    const { port } = await gatewayTo(createServer((request, response) => response.end(request.url)));
+    const path = `http://127.0.0.1:${port}/greeter/a?b`;
+    const [answer] = (await once(send({ port, path }).end(), 'response')) as [IncomingMessage];
+    expect(await text(answer)).toBe('/a?b');
+  });
+
+  it('learn how to identify themselves', async () => {
+    const { port } = await gatewayTo(createServer(), { anonymous: false });
+    const { headers, status } = await fetch(`http://127.0.0.1:${port}/greeter/`);
+    expect([status, headers.get('www-authenticate')]).toEqual([401, 'Rollcall-Token']);
+    const socket = connect(port, '127.0.0.1');
+    socket.write('GET /greeter/ HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+    expect(await text(socket)).toMatch(/^HTTP\/1.1 401 [^]*www-authenticate: Rollcall-Token\r\n/);
+  });
+
+  it('who look for its health or metrics learn where they are', async () => {
+    const { port } = await gatewayTo(createServer());
+    const answer = await fetch(`http://127.0.0.1:${port}/healthz`);
+    expect([answer.status, await answer.text()]).toEqual([404, expect.stringContaining('`metrics`')]);
+  });
+});

@@ -1,0 +1,462 @@
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { SystemRandom } from '../../../src/base/system-random.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { gatewayConfigOf } from '../../../src/gateway/config.ts';
+import { Gateway } from '../../../src/gateway/gateway.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { ShopService } from './shop-service.ts';
+
+let registry: TestRegistry;
+let client: RollcallClient;
+let gateway: Gateway;
+let url = '';
+const servers: Server[] = [];
+const services = [
+  'web',
+  'kept',
+  'asked',
+  'invoked',
+  'sent',
+  'merged',
+  'long',
+  'leaving',
+  'silent',
+  'shop',
+  'slow',
+  'lenient',
+  'down',
+];
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: registry.address });
+  const settings = {
+    listen: '127.0.0.1:0',
+    metrics: '',
+    registry: { servers: [registry.address] },
+    anonymous: true,
+    services: Object.fromEntries(services.map((name) => [name, { timeoutMs: name === 'slow' ? 300 : 5_000 }])),
+  };
+  gateway = new Gateway({
+    config: gatewayConfigOf(JSON.stringify(settings), 'gateway.yaml', '/', {}),
+    clock: new SystemClock(),
+    random: new SystemRandom(),
+    onCall: () => undefined,
+    onFault: (error) => {
+      throw error;
+    },
+    onRefused: (error) => {
+      throw error;
+    },
+  });
+  const { port } = await gateway.start();
+  url = `http://127.0.0.1:${port}`;
+});
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+afterAll(async () => {
+  await gateway.stop(0);
+  client.close();
+  await registry.stop();
+});
+
+async function serve(listener: RequestListener): Promise<number> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  servers.push(server);
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly json: unknown;
+}
+
+async function ask(path: string, init: RequestInit = {}): Promise<Answer> {
+  const response = await fetch(`${url}${path}`, init);
+  return { status: response.status, json: await response.json() };
+}
+
+const register = (fields: Record<string, string>): Promise<Answer> =>
+  ask('/register', { method: 'POST', body: new URLSearchParams(fields) });
+
+const detail = async (asked: Promise<Answer>): Promise<unknown> => {
+  const { json, status } = await asked;
+  return `${status} ${(json as { detail: string }).detail}`;
+};
+
+describe('POST /register', () => {
+  it('needs name, address and version, and answers how long the instance lives', async () => {
+    const fields = { name: 'web', address: '127.0.0.1:8080', version: '1.0.0' };
+    expect(await register(fields)).toEqual({
+      status: 201,
+      json: { name: 'web', id: '127.0.0.1:8080', ttlSeconds: 30 },
+    });
+    const { instances } = await client.discover({ service: 'web' });
+    expect(instances).toMatchObject([{ version: '1.0.0', endpoints: [{ protocol: 'http', port: 8080 }] }]);
+  });
+
+  it('keeps the instance by its repetition, and watchers hear nothing', async () => {
+    const fields = { name: 'kept', address: '8081', version: '2', zone: 'a', 'meta.role': 'primary' };
+    await register(fields);
+    const { header, instances } = await client.discover({ service: 'kept' });
+    expect((await register(fields)).status).toBe(200);
+    const later = await client.discover({ service: 'kept' });
+    expect([later.header.revision, later.instances]).toEqual([header.revision, instances]);
+  });
+
+  it('registers again what has changed or expired', async () => {
+    const fields = { name: 'kept', address: '8082' };
+    await register(fields);
+    expect((await register({ ...fields, ttl: '1m' })).status).toBe(201);
+    expect((await register({ ...fields, ttl: '1m', tag: 'blue' })).status).toBe(201);
+    await registry.expire({ service: 'kept', id: '127.0.0.1:8082' });
+    expect((await register({ ...fields, ttl: '1m', tag: 'blue' })).status).toBe(201);
+  });
+
+  it('takes JSON, also if it is called a form', async () => {
+    const fields = {
+      name: 'web',
+      id: 'json',
+      address: '8083',
+      version: '1.10',
+      tags: ['a,b'],
+      metadata: { 'ü=': '&' },
+    };
+    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+    expect((await ask('/register', { method: 'POST', headers, body: JSON.stringify(fields) })).status).toBe(201);
+    const { instances } = await client.discover({ service: 'web', filter: { ids: ['json'] } });
+    expect(instances).toMatchObject([{ version: '1.10', tags: ['a,b'], metadata: { 'ü=': '&' } }]);
+    const body = JSON.stringify({ ...fields, version: 1.1 });
+    expect(await detail(ask('/register', { method: 'POST', body }))).toBe(
+      '400 version: is 1.1; write a text in quotes',
+    );
+    const tagged = JSON.stringify({ ...fields, tags: 'blue' });
+    expect(await detail(ask('/register', { method: 'POST', body: tagged }))).toMatch(/^400 tags: is no list/);
+  });
+
+  it.each([
+    ['a missing address', { name: 'web' }, /^400 address: is missing; write host:port, or the port alone/],
+    ['a missing name', { address: '80' }, /^400 name: is missing/],
+    ['a service that is not served', { name: 'other', address: '80' }, /^404 this gateway does not serve other/],
+    ['an unknown field', { name: 'web', adress: '80' }, /^400 "adress" is unknown here; known are name, id, address,/],
+    ['an empty value', { name: 'web', address: '' }, /^400 address: is empty/],
+    ['a port out of range', { name: 'web', address: '127.0.0.1:0' }, /^400 address: is "127.0.0.1:0"; write host:port/],
+    ['a host name', { name: 'web', address: 'a.example:80' }, /^400 address: .* write the IP address/],
+    ['a metadata service', { name: 'web', address: '169.254.169.254:80' }, /^400 address: .* link-local address/],
+    ['a mapped address', { name: 'web', address: '[::ffff:169.254.169.254]:80' }, /^400 address: .* link-local/],
+    ['a bad time to live', { name: 'web', address: '80', ttl: '30' }, /^400 ttl: is "30"; write a time from 1s to 24h/],
+    ['a bad weight', { name: 'web', address: '80', weight: '-1' }, /^400 weight: is "-1"; write a number/],
+    ['what the registry refuses', { name: 'web', address: '80', protocol: 'a b' }, /^400 protocol: /],
+  ])('refuses %s', async (_what, fields: Record<string, string>, message) => {
+    expect(await detail(register(fields))).toMatch(message);
+  });
+
+  it('refuses text that is not in UTF-8', async () => {
+    const send = (body: Buffer | string) => detail(ask('/register', { method: 'POST', body }));
+    const form = 'name=web&address=80&meta.owner=';
+    expect(await send(Buffer.from(`${form}José`, 'latin1'))).toBe('400 the body is not in UTF-8');
+    expect(await send(`${form}Jos%E9`)).toBe('400 %E9 is not text in UTF-8');
+    expect(await detail(ask('/query?name=web&version=%E9'))).toBe('400 %E9 is not text in UTF-8');
+  });
+
+  it('sends others to no loopback address for a caller behind a proxy', async () => {
+    const headers = { 'x-forwarded-for': '10.0.0.7' };
+    const behind = (address: string) =>
+      detail(ask('/register', { method: 'POST', headers, body: new URLSearchParams({ name: 'web', address }) }));
+    expect(await behind('127.0.0.1:80')).toMatch(/^400 address: .* loopback address/);
+    expect(await behind('80')).toMatch(/^400 address: your call comes through a proxy/);
+  });
+});
+
+it('DELETE /register removes an instance at once', async () => {
+  await register({ name: 'leaving', address: '8080' });
+  const remove = () => ask('/register?name=leaving&address=8080', { method: 'DELETE' });
+  expect(await remove()).toEqual({ status: 200, json: { name: 'leaving', id: '127.0.0.1:8080', existed: true } });
+  expect((await ask('/query?name=leaving')).json).toEqual([]);
+  expect((await remove()).json).toMatchObject({ existed: false });
+});
+
+describe('GET /query', () => {
+  const ids = async (conditions: string): Promise<readonly string[]> => {
+    const { json } = await ask(`/query?name=asked${conditions}`);
+    return (json as readonly { id: string }[]).map(({ id }) => id);
+  };
+
+  beforeAll(async () => {
+    await register({
+      name: 'asked',
+      address: '81',
+      id: 'a',
+      version: '1.2.3',
+      zone: 'x',
+      tag: 'blue',
+      'meta.role': 'r',
+    });
+    await register({ name: 'asked', address: '82', id: 'b', version: '2.0.0', protocol: 'https' });
+    await register({ name: 'asked', address: '83', id: 'c', version: '2.0.0' });
+    await client.setStatus({ service: 'asked', id: 'c', status: 'draining' });
+  });
+
+  it('lists what can be called', async () => {
+    await expect.poll(() => ids('')).toEqual(['a', 'b']);
+    expect((await ask('/query?name=asked&version=^1.2')).json).toEqual([
+      {
+        id: 'a',
+        address: '127.0.0.1',
+        port: 81,
+        protocol: 'http',
+        version: '1.2.3',
+        zone: 'x',
+        tags: ['blue'],
+        metadata: { role: 'r' },
+      },
+    ]);
+  });
+
+  it.each([
+    ['&version=>=2', ['b']],
+    ['&protocol=https', ['b']],
+    ['&zone=x&tag=blue&meta.role=r', ['a']],
+    ['&tag=blue&tag=red', []],
+    ['&zone=x&zone=y', ['a']],
+  ])('takes the conditions %s', async (conditions, expected) => {
+    expect(await ids(conditions)).toEqual(expected);
+  });
+
+  it('says with all=true why an instance is not called', async () => {
+    await expect.poll(() => ids('')).toEqual(['a', 'b']);
+    expect((await ask('/query?name=asked&all=true')).json).toMatchObject([
+      { id: 'a', callable: true },
+      { id: 'b', callable: true },
+      { id: 'c', callable: false, reason: 'it reports the status draining' },
+    ]);
+  });
+
+  it.each([
+    ['version=~~', /^400 version: /],
+    ['all=yes', /^400 all: is "yes"; write true or false/],
+    ['zone=', /^400 zone: is empty/],
+    ['protocol=a&protocol=b', /^400 protocol: is given 2 times/],
+    ['role=r', /^400 "role" is unknown here; known are name, version, protocol, zone, tag, meta.KEY, all$/],
+  ])('refuses %s', async (conditions, message) => {
+    expect(await detail(ask(`/query?name=asked&${conditions}`))).toMatch(message);
+  });
+});
+
+describe('/invoke', () => {
+  it('gives the answer of one instance as it is', async () => {
+    const port = await serve((request, response) => {
+      response.writeHead(418, { 'x-own': request.url });
+      request.pipe(response);
+    });
+    await register({ name: 'invoked', address: `${port}`, version: '1.0.0' });
+    const path = encodeURIComponent('/ü b?c=d&e=%2F');
+    const response = await fetch(`${url}/invoke?name=invoked&path=${path}`, { method: 'PUT', body: 'tea' });
+    expect([response.status, response.headers.get('x-own')]).toEqual([418, '/%C3%BC%20b?c=d&e=%2F']);
+    expect(await response.text()).toBe('tea');
+  });
+
+  it('calls only instances that meet the conditions', async () => {
+    for (const version of ['1.0.0', '2.0.0']) {
+      const port = await serve((_, response) => response.end(version));
+      await register({ name: 'invoked', id: version, address: `${port}`, version });
+    }
+    const answers = Array.from({ length: 4 }, async () => (await fetch(`${url}/invoke?name=invoked&version=2`)).text());
+    expect(await Promise.all(answers)).toEqual(['2.0.0', '2.0.0', '2.0.0', '2.0.0']);
+    expect(await detail(ask('/invoke?name=invoked&version=3'))).toMatch(/^503 no instance of invoked can be called/);
+    expect(await detail(ask('/invoke?name=invoked&version=3'))).toContain(
+      'leaves out versions that are not like 1.4.0',
+    );
+    expect(await detail(ask('/invoke?name=invoked&path=/x?a=1&b=2'))).toMatch(/^400 "b" is unknown.* write & as %26$/);
+  });
+});
+
+describe('/dispatch', () => {
+  it('takes answers that repeat their length, as other calls do', async () => {
+    const port = await serve((_, response) => {
+      response.socket?.end('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok');
+    });
+    await register({ name: 'lenient', address: `${port}` });
+    const { json } = await ask('/dispatch?name=lenient');
+    expect(json).toEqual([{ id: `127.0.0.1:${port}`, status: 200, body: 'ok' }]);
+  });
+
+  it('calls every instance, and tells failures beside the answers', async () => {
+    const answers: Record<string, RequestListener> = {
+      a: (request, response) => {
+        response.setHeader('content-type', 'application/json');
+        request.pipe(response);
+      },
+      b: (_, response) => response.setHeader('content-type', 'text/plain').writeHead(500).end('7'),
+      c: (_, response) => response.end(Buffer.from([0xff, 0])),
+      d: ({ socket }) => socket.destroy(),
+      e: (_, response) => response.end(Buffer.alloc(1024 * 1024 + 1)),
+    };
+    for (const [id, listener] of Object.entries(answers)) {
+      await register({ name: 'sent', id, address: `${await serve(listener)}` });
+    }
+    const body = '{"id": 12345678901234567890, "x": [1.50, "12345678901234567890"]}';
+    const response = await fetch(`${url}/dispatch?name=sent&path=/x`, { method: 'POST', body });
+    const text = await response.text();
+    expect(text).toContain('"body":{"id":12345678901234567890,"x":[1.5,"12345678901234567890"]}');
+    expect(JSON.parse(text)).toMatchObject([
+      { id: 'a', status: 200 },
+      { id: 'b', status: 500, body: '7' },
+      { id: 'c', status: 200, body: '/wA=', encoding: 'base64' },
+      { id: 'd', error: 'socket hang up' },
+      { id: 'e', error: 'its answer has more than 1048576 bytes' },
+    ]);
+  });
+
+  it('ends its calls when the caller leaves', async () => {
+    let leave: () => void = () => undefined;
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    const abort = new AbortController();
+    const port = await serve((request) => {
+      request.socket.once('close', leave);
+      abort.abort();
+    });
+    await register({ name: 'silent', address: `${port}` });
+    await expect(fetch(`${url}/dispatch?name=silent`, { signal: abort.signal })).rejects.toThrow('aborted');
+    await left;
+  });
+
+  it('refuses a body that is too large', async () => {
+    const large = { method: 'POST', body: Buffer.alloc(1024 * 1024 + 1) };
+    expect(await detail(ask('/dispatch?name=sent', large))).toMatch(/^413 the body has more than 1048576 bytes/);
+  });
+});
+
+it('/aggregate merges objects by their key, and lists conflicts and failures', async () => {
+  const answers = {
+    a: [{ sku: 1, stock: 5 }, { sku: 2 }],
+    b: { sku: 1, stock: 6, price: 3 },
+    c: { name: 'none' },
+  };
+  for (const [id, answer] of Object.entries(answers)) {
+    const port = await serve((_, response) => response.end(JSON.stringify(answer)));
+    await register({ name: 'merged', id, address: `${port}` });
+  }
+  expect((await ask('/aggregate?name=merged&path=/stock&key=sku')).json).toEqual({
+    items: [{ sku: 1, stock: 5, price: 3 }, { sku: 2 }],
+    conflicts: [{ key: 1, field: 'stock', id: 'b', value: 6 }],
+    furtherConflicts: 0,
+    failures: [{ id: 'c', error: expect.stringMatching(/^object 1 of its answer has no field "sku"/) }],
+  });
+  expect(await detail(ask('/aggregate?name=merged'))).toMatch(/^400 key: is missing/);
+});
+
+it('/aggregate tells ids apart that have more digits than a number of JavaScript', async () => {
+  const port = await serve((_, response) => response.end('[{"id":12345678901234567890},{"id":12345678901234567891}]'));
+  await register({ name: 'long', address: `${port}` });
+  const text = await (await fetch(`${url}/aggregate?name=long&key=id`)).text();
+  expect(text).toContain('"items":[{"id":12345678901234567890},{"id":12345678901234567891}]');
+});
+
+describe('calls to all instances of a gRPC service', () => {
+  const shops: ShopService[] = [];
+
+  /** Calls the method of the service with JSON. */
+  const post = (route: string, method: string, body: object): Promise<Answer> => {
+    const headers = { 'content-type': 'application/json' };
+    return ask(`${route}&path=/shop.v1.Orders/${method}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  };
+
+  beforeAll(async () => {
+    for (const [name, id] of [
+      ['shop', 'a'],
+      ['shop', 'b'],
+      ['slow', 'a'],
+    ] as const) {
+      const shop = await ShopService.start();
+      shops.push(shop);
+      await register({ name, id, address: `${shop.port}`, protocol: 'grpc' });
+    }
+  });
+  afterAll(() => {
+    for (const shop of shops) shop.kill();
+  });
+
+  it('answer with JSON, and with the status where they fail', async () => {
+    const order = { orderId: '9007199254740993', cardNumber: '1' };
+    expect(await post('/dispatch?name=shop', 'Echo', order)).toEqual({
+      status: 200,
+      json: [
+        { id: 'a', status: 200, body: order },
+        { id: 'b', status: 200, body: order },
+      ],
+    });
+    expect((await post('/dispatch?name=shop', 'List', { to: 2 })).json).toMatchObject([
+      { id: 'a', status: 200, body: '{"itemName":"0"}\n{"itemName":"1"}\n' },
+      { id: 'b' },
+    ]);
+    const failure = { error: 'zu früh', status: 400, grpcStatus: 'FAILED_PRECONDITION' };
+    const { json } = await post('/dispatch?name=shop', 'Fail', {});
+    expect(json).toMatchObject([
+      { id: 'a', ...failure, details: expect.arrayContaining([expect.objectContaining({ reason: 'LATE' })]) },
+      { id: 'b', ...failure },
+    ]);
+    expect((await post('/aggregate?name=shop&key=orderId', 'Fail', {})).json).toEqual({
+      items: [],
+      conflicts: [],
+      furtherConflicts: 0,
+      failures: json,
+    });
+  });
+
+  it('are merged by /aggregate', async () => {
+    const order = { orderId: '7', cardNumber: '1' };
+    expect((await post('/aggregate?name=shop&key=orderId', 'Echo', order)).json).toMatchObject({
+      items: [order],
+      failures: [],
+    });
+  });
+
+  it('have the limits of other such calls', async () => {
+    const error = async (route: string, method: string, to: number): Promise<unknown> => {
+      const { json } = await post(route, method, { to });
+      return (json as readonly { error: string }[])[0]?.error;
+    };
+    // In base64 it is longer by a third.
+    expect(await error('/dispatch?name=shop', 'Fill', 900_000)).toBe('its answer has more than 1048576 bytes');
+    expect(await error('/dispatch?name=shop', 'Fill', 1024 * 1024)).toMatch(
+      /^the answer has \d+ bytes, more than 1048576;/,
+    );
+    expect(await error('/dispatch?name=slow', 'Hang', 0)).toBe('no answer within 300 ms');
+  });
+
+  it('tell which instance cannot be reached', async () => {
+    const port = await serve(() => undefined);
+    await new Promise((resolve) => servers.pop()?.close(resolve));
+    await register({ name: 'shop', id: 'gone', address: `${port}`, protocol: 'grpc' });
+    expect((await post('/dispatch?name=shop', 'Echo', {})).json).toEqual([
+      { id: 'a', status: 200, body: {} },
+      { id: 'b', status: 200, body: {} },
+      { id: 'gone', error: expect.stringContaining('ECONNREFUSED') },
+    ]);
+    await ask('/register?name=shop&id=gone', { method: 'DELETE' });
+    // Nobody has said yet which messages this service takes.
+    await register({ name: 'down', id: 'gone', address: `${port}`, protocol: 'grpc' });
+    expect(await post('/dispatch?name=down', 'Echo', {})).toEqual({
+      status: 200,
+      json: [{ id: 'gone', error: expect.stringContaining('ECONNREFUSED') }],
+    });
+  });
+
+  it('are refused at once if no instance could take them', async () => {
+    for (const route of ['/invoke?name=shop', '/dispatch?name=shop', '/aggregate?name=shop&key=id']) {
+      expect(await detail(post(route, 'Echo', { orderID: 1 }))).toMatch(/^400 the body is no shop.*"orderID"/);
+      expect(await detail(post(route, 'Gone', {}))).toBe('404 shop.v1.Orders has no method Gone');
+      expect(await detail(post(route, 'Send', {}))).toMatch(/^501 Send takes a stream/);
+    }
+    expect(await detail(ask('/dispatch?name=shop&path=/shop.v1.Orders/Echo'))).toMatch(
+      /^405 shop speaks gRPC: send JSON by POST with path=\/package/,
+    );
+  });
+});

@@ -1,0 +1,39 @@
+import { EventEmitter } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { expect, it } from 'vitest';
+import { UnreadAnswers, unreadBounds } from '../../../src/gateway/unread-answers.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+/** A caller that reads when it is told to. */
+class Reader extends EventEmitter {
+  isCutOff = false;
+
+  read(): void {
+    this.emit('close');
+  }
+
+  destroy(): void {
+    this.isCutOff = true;
+  }
+}
+
+it('Answers that callers do not read take a bounded amount of memory, for a bounded time', () => {
+  const clock = new ManualClock();
+  const unread = new UnreadAnswers(clock);
+  const add = (bytes: number): Reader => {
+    const reader = new Reader();
+    unread.add(reader as unknown as ServerResponse, bytes);
+    return reader;
+  };
+  const { bytesMax, msMax } = unreadBounds;
+  const slow = add(bytesMax - 1);
+  add(1).read();
+  const last = add(1);
+  expect(() => add(1)).toThrow('too many answers wait for their callers; try again');
+  last.read();
+  clock.advance(msMax);
+  expect([slow.isCutOff, last.isCutOff]).toEqual([true, false]);
+  slow.read();
+  add(bytesMax);
+  expect(() => add(1)).toThrow('too many answers');
+});

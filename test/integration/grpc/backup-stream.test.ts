@@ -1,0 +1,80 @@
+import { status } from '@grpc/grpc-js';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import type { BackupPart } from '../../../src/replica/types.ts';
+import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';
+
+const { BackupRequest, BackupResponse } = rollcall.v1;
+const partBytes = 256 * 1024;
+
+let harness: Harness;
+
+beforeEach(async () => {
+  harness = await Harness.start();
+});
+
+afterEach(() => harness.stop());
+
+/** A stream of answers looks the same to a client that could send more. */
+function opened() {
+  const same = (bytes: Buffer): Buffer => bytes;
+  const stream = harness.client().grpc.makeBidiStreamRequest('/rollcall.v1.Cluster/Backup', same, same);
+  stream.write(Buffer.from(BackupRequest.encode({}).finish()));
+  stream.end();
+  return stream;
+}
+
+it('a backup goes out part by part, the expected size first', async () => {
+  harness.backup = async function* () {
+    yield { expectedBytes: 3, data: Buffer.from('ab') };
+    yield { expectedBytes: 0, data: Buffer.from('c') };
+  };
+  const { error, messages } = await drainedStream(opened());
+  expect(error).toBeUndefined();
+  const parts = messages.map((bytes) => BackupResponse.decode(bytes));
+  expect(parts.map(({ data, expectedBytes }) => [expectedBytes, String(data)])).toEqual([
+    [3, 'ab'],
+    [0, 'c'],
+  ]);
+  await until(() => harness.observer.calls.length > 0, 'the record of the call');
+  expect(harness.observer.calls).toMatchObject([{ method: 'Backup', outcome: 'OK' }]);
+});
+
+it('a backup that fails in the middle ends with the error', async () => {
+  harness.backup = async function* () {
+    yield { expectedBytes: 3, data: Buffer.from('ab') };
+    throw new RollcallError('MEMBER_FENCED', 'this member is fenced');
+  };
+  const { error, messages } = await drainedStream(opened());
+  expect(messages).toHaveLength(1);
+  expect(error?.code).toBe(status.UNAVAILABLE);
+  expect(error === undefined ? '' : detailsOf(error).errorInfo?.reason).toBe('MEMBER_FENCED');
+});
+
+it('no part is made before the client takes the ones before it, and none after it has left', async () => {
+  let made = 0;
+  let isClosed = false;
+  const part: BackupPart = { expectedBytes: 0, data: Buffer.alloc(partBytes) };
+  harness.backup = async function* () {
+    try {
+      for (; made < 1_000; made++) yield part;
+    } finally {
+      isClosed = true;
+    }
+  };
+  const stream = opened();
+  stream.on('error', () => undefined);
+  stream.on('data', () => stream.pause());
+  await until(() => made > 0, 'the first part');
+  let before = -1;
+  // What fits into the buffers on the way is made, and then no more.
+  while (made !== before) {
+    before = made;
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+  expect(made).toBeLessThan(100);
+  stream.cancel();
+  await until(() => isClosed, 'the end of the backup');
+  expect(made).toBeLessThan(100);
+});

@@ -1,0 +1,91 @@
+import { request as httpRequest } from 'node:http';
+import { afterEach, expect, it } from 'vitest';
+import type { ServiceCount, ServicesCounted } from '../../../src/api/service-counts.ts';
+import { unauthenticated } from '../../../src/auth/access.ts';
+import { Credentials } from '../../../src/auth/credentials.ts';
+import type { Identity } from '../../../src/auth/identity.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { HttpServer } from '../../../src/http/http-server.ts';
+import { serviceMetricsRoutes } from '../../../src/http/service-metrics.ts';
+
+const clock = new SystemClock();
+const callers: Identity[] = [];
+let server: HttpServer;
+
+/** Asks a port that has these counts for everybody. */
+async function scrape(found: readonly ServiceCount[], authorization?: string) {
+  const of = async (caller: Identity): Promise<ServicesCounted> => {
+    callers.push(caller);
+    if (caller.problem !== undefined) throw caller.problem;
+    return { revision: 1, services: found };
+  };
+  const verify = async (token: string) => {
+    if (token !== 'good') throw unauthenticated('the token has expired');
+    return { issuer: 'kubernetes', subject: 'prometheus', expiresMs: 9e15 };
+  };
+  const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
+  const onError = (error: unknown): void => {
+    throw error;
+  };
+  const traffic = { getMap: () => expect.fail('nobody asks for the map') };
+  const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
+  server = new HttpServer({ routes, clock, onError });
+  const port = await server.start('127.0.0.1', 0);
+  const headers = authorization === undefined ? {} : { authorization };
+  return new Promise<{ status: number | undefined; type: string | undefined; body: string }>((resolve, reject) => {
+    const sent = httpRequest(
+      { port, host: '127.0.0.1', path: '/metrics/services', headers, agent: false },
+      (answer) => {
+        let body = '';
+        answer.setEncoding('utf8').on('data', (chunk: string) => (body += chunk));
+        answer.on('end', () => resolve({ status: answer.statusCode, type: answer.headers['content-type'], body }));
+      },
+    );
+    sent.on('error', reject).end();
+  });
+}
+
+const count = (service: string, registered = 0, callable = 0, degraded = false): ServiceCount => {
+  return { namespace: 'default', service, registered, callable, degraded };
+};
+
+afterEach(() => server.stop(100));
+
+it('each service has three metrics, and no name can break a line', async () => {
+  const { status, type, body } = await scrape([count('web', 3, 2), count('db', 1, 0, true), count('a"\\\nb')]);
+  expect([status, type]).toEqual([200, 'text/plain; version=0.0.4; charset=utf-8']);
+  expect(body).toBe(`# HELP rollcall_service_instances Instances registered.
+# TYPE rollcall_service_instances gauge
+rollcall_service_instances{namespace="default",service="web"} 3
+rollcall_service_instances{namespace="default",service="db"} 1
+rollcall_service_instances{namespace="default",service="a\\"\\\\\\nb"} 0
+# HELP rollcall_service_callable_instances Instances that can be called.
+# TYPE rollcall_service_callable_instances gauge
+rollcall_service_callable_instances{namespace="default",service="web"} 2
+rollcall_service_callable_instances{namespace="default",service="db"} 0
+rollcall_service_callable_instances{namespace="default",service="a\\"\\\\\\nb"} 0
+# HELP rollcall_service_degraded 1 while none is callable, and clients get those that only a failing check keeps out.
+# TYPE rollcall_service_degraded gauge
+rollcall_service_degraded{namespace="default",service="web"} 0
+rollcall_service_degraded{namespace="default",service="db"} 1
+rollcall_service_degraded{namespace="default",service="a\\"\\\\\\nb"} 0
+`);
+});
+
+it('a long answer is complete', async () => {
+  const { body } = await scrape(Array.from({ length: 1_234 }, (_, i) => count(`web-${i}`, i)));
+  expect(body.match(/^rollcall_service_instances\{/gm)).toHaveLength(1_234);
+  expect(body).toContain('rollcall_service_instances{namespace="default",service="web-1233"} 1233\n');
+  expect(body.match(/^rollcall_service_degraded\{/gm)).toHaveLength(1_234);
+});
+
+it.each([
+  ['no token', undefined, { actor: 'anonymous' }, 200],
+  ['a good token', 'Bearer good', { actor: 'jwt:kubernetes:prometheus' }, 200],
+  ['an expired token', 'Bearer bad', { actor: 'anonymous' }, 401],
+  ['a token that nobody here can check', 'Bearer rct_x', { actor: 'anonymous' }, 401],
+  ['a password', 'Basic YTpi', { actor: 'anonymous' }, 200],
+])('a request with %s comes from its identity', async (_name, authorization, caller, status) => {
+  expect((await scrape([], authorization)).status).toBe(status);
+  expect(callers.at(-1)).toMatchObject({ ...caller, origin: expect.stringMatching(/^127\.0\.0\.1:\d+$/) });
+});

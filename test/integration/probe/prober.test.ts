@@ -1,0 +1,418 @@
+import { createServer as createHttpServer, type RequestListener } from 'node:http';
+import { constants, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, createServer, isIP, type Server as NetServer, Socket } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { assertEqual } from '../../../src/base/assert.ts';
+import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { HealthService } from '../../../src/grpc/health-service.ts';
+import { Prober, type ProberOptions } from '../../../src/probe/prober.ts';
+import type { LookUp } from '../../../src/transport/shared-lookups.ts';
+import { probeTarget } from '../../kit/doubles/probe-target.ts';
+import { QuietPort } from '../../kit/doubles/quiet-port.ts';
+
+const { CheckFailure } = rollcall.v1;
+const passes = { failure: CheckFailure.CHECK_FAILURE_UNSPECIFIED };
+const refused = { failure: CheckFailure.CHECK_FAILURE_REFUSED };
+const timeout = { failure: CheckFailure.CHECK_FAILURE_TIMEOUT };
+const unreachable = { failure: CheckFailure.CHECK_FAILURE_UNREACHABLE };
+const nameless = { failure: CheckFailure.CHECK_FAILURE_NAME };
+const tlsFails = { failure: CheckFailure.CHECK_FAILURE_TLS };
+const nonsense = { failure: CheckFailure.CHECK_FAILURE_PROTOCOL };
+const badStatus = { failure: CheckFailure.CHECK_FAILURE_STATUS };
+/** For what has to run into it. */
+const shortMs = 100;
+
+/** A lookup with this result. */
+const names = (...addresses: readonly string[]): Pick<ProberOptions, 'lookUp'> => ({
+  lookUp: (_name, answer) =>
+    answer(
+      null,
+      addresses.map((address) => ({ address, family: isIP(address) })),
+    ),
+});
+const failing = (code: string): Error => Object.assign(new Error(code), { code });
+
+const closing: (() => unknown)[] = [];
+const open = new Set<Socket>();
+let certificate = { cert: '', key: '' };
+
+beforeAll(async () => {
+  const authority = await newAuthority('Nobody knows it', Date.now());
+  const names = { name: 'web', uri: 'rollcall://client/web', hosts: ['another.example'], nowMs: Date.now() };
+  const issued = await issue(authority, names);
+  certificate = { cert: issued.certificate, key: issued.key };
+});
+
+afterEach(async () => {
+  // Each probe closes its socket, whatever the server does.
+  await vi.waitFor(() => assertEqual(open.size, 0, 'open sockets'), 10_000);
+  for (const close of closing.splice(0)) await close();
+});
+
+async function listen(server: NetServer): Promise<number> {
+  server.on('connection', (socket: Socket) => {
+    open.add(socket);
+    socket.on('error', () => undefined).on('close', () => open.delete(socket));
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  closing.push(() => server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+/** A port that does this with each connection. */
+const port = (onSocket: (socket: Socket) => void): Promise<number> =>
+  listen(createServer((socket) => onSocket(socket.resume())));
+const http = (answer: RequestListener): Promise<number> => listen(createHttpServer(answer));
+
+async function closedPort(): Promise<number> {
+  const server = createServer();
+  const found = await listen(server);
+  await new Promise((resolve) => server.close(resolve));
+  return found;
+}
+
+function prober(options: Partial<ProberOptions> = {}): Prober {
+  return new Prober({ listeners: () => [], allowsLoopback: true, networks: [], ...options });
+}
+
+type Some = Parameters<typeof probeTarget>[0];
+
+const probe = (some: Some, options?: Partial<ProberOptions>) => prober(options).probe(probeTarget(some));
+
+describe('a probe over TCP', () => {
+  it('passes if the port accepts a connection', async () => {
+    expect(await probe({ kind: 'tcp', port: await port(() => undefined) })).toEqual(passes);
+    expect(await probe({ kind: 'tcp', port: await port((socket) => socket.destroy()) })).toEqual(passes);
+  });
+
+  it('says why there is no connection', async () => {
+    expect(await probe({ kind: 'tcp', port: await closedPort() })).toEqual(refused);
+    const off = await QuietPort.off();
+    closing.push(() => off.stop());
+    const offPort = Number(off.address.split(':')[1]);
+    expect(await probe({ kind: 'tcp', port: offPort, timeoutMs: shortMs })).toEqual(timeout);
+  });
+
+  it('says nothing of the target if the fault is on this side', async () => {
+    const dial = (code: string) => ({ dial: () => new Socket().destroy(failing(code)) });
+    expect(await probe({ kind: 'tcp', port: 1 }, dial('EHOSTUNREACH'))).toEqual(unreachable);
+    expect(await probe({ kind: 'tcp', port: 1 }, dial('EMFILE'))).toEqual({ unknown: 'cannot connect: EMFILE' });
+  });
+});
+
+describe('a probe of a machine', () => {
+  it('passes if it answers at all', async () => {
+    expect(await probe({ kind: 'host', port: await port(() => undefined) })).toEqual(passes);
+    expect(await probe({ kind: 'host', port: await closedPort() })).toEqual(passes);
+    const dial: ProberOptions['dial'] = (address) =>
+      address === '10.0.0.1' ? new Socket().destroy(failing('ECONNREFUSED')) : new Socket();
+    const web = { kind: 'host', port: 1, address: 'web.example' } as const;
+    expect(await probe(web, { ...names('10.0.0.1', '10.0.0.2'), dial })).toEqual(passes);
+  });
+
+  it('fails if nothing comes back, or if there is no way to it', async () => {
+    const dial = (code: string) => ({ dial: () => new Socket().destroy(failing(code)) });
+    expect(await probe({ kind: 'host', port: 1 }, dial('EHOSTUNREACH'))).toEqual(unreachable);
+    expect(await probe({ kind: 'host', port: 1, timeoutMs: shortMs }, { dial: () => new Socket() })).toEqual(timeout);
+  });
+});
+
+describe('a probe over HTTP', () => {
+  it('passes from 200 to 399, and follows no redirect', async () => {
+    const paths: string[] = [];
+    const at = await http(({ url = '' }, response) => {
+      paths.push(url);
+      response.writeHead(Number(url.slice(1)), { location: '/500' }).end('well');
+    });
+    const results = await Promise.all(
+      [200, 204, 302, 399, 400, 404, 503].map((status) => probe({ kind: 'http', port: at, path: `/${status}` })),
+    );
+    expect(results).toEqual([passes, passes, passes, passes, badStatus, badStatus, badStatus]);
+    expect(paths).toHaveLength(7);
+  });
+
+  it('sends what a client sends, whatever the path has', async () => {
+    const seen: unknown[] = [];
+    const at = await http(({ method, url, headers }, response) => {
+      seen.push([method, url, headers.host]);
+      response.end();
+    });
+    await probe({ kind: 'http', port: at, path: '/healthz?full=1' });
+    await probe({ kind: 'http', port: at, address: 'web.example', path: 'a b\r\nx: ü' }, names('127.0.0.1'));
+    await probe({ kind: 'http', port: at, host: 'shop.example' });
+    expect(seen).toEqual([
+      ['GET', '/healthz?full=1', `127.0.0.1:${at}`],
+      ['GET', '/a%20b%0d%0ax:%20%c3%bc', `web.example:${at}`],
+      ['GET', '/', `shop.example:${at}`],
+    ]);
+  });
+
+  it('has the method, the headers and the body of the check', async () => {
+    const seen: unknown[] = [];
+    const at = await http((request, response) => {
+      const { headers, method } = request;
+      let body = '';
+      request.setEncoding('utf8').on('data', (part: string) => {
+        body += part;
+      });
+      request.on('end', () => {
+        seen.push({ method, body, ...headers });
+        response.end();
+      });
+    });
+    const shop = { kind: 'http', port: at, host: 'shop.example' } as const;
+    const headers = [
+      ['X-Token', 'a "b": c'] as const,
+      ['accept', 'text/plain'] as const,
+      ['User-Agent', 'Go'] as const,
+    ];
+    expect(await probe({ ...shop, method: 'POST', headers, body: 'ä\r\n\r\nGET / HTTP/1.1' })).toEqual(passes);
+    expect(await probe({ ...shop, method: 'PUT' })).toEqual(passes);
+    expect(await probe({ ...shop, method: 'HEAD' })).toEqual(passes);
+    const host = `shop.example:${at}`;
+    const own = { host, connection: 'close', accept: '*/*', 'user-agent': 'rollcall-check', body: '' };
+    expect(seen).toEqual([
+      {
+        method: 'POST',
+        body: 'ä\r\n\r\nGET / HTTP/1.1',
+        host,
+        connection: 'close',
+        accept: 'text/plain',
+        'user-agent': 'Go',
+        'x-token': 'a "b": c',
+        'content-length': '20',
+      },
+      { ...own, method: 'PUT', 'content-length': '0' },
+      { ...own, method: 'HEAD' },
+    ]);
+  });
+
+  it('waits for the answer after interim ones, and for the rest of a status line', async () => {
+    const pieces = [
+      'HTT',
+      'P/1.1 103 Early Hints\r\nlink: </a>\r\n',
+      '\r\nHTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 20',
+      '0\r\n',
+    ];
+    const at = await port((socket) => {
+      for (const [i, piece] of pieces.entries()) setTimeout(() => socket.write(piece), 5 * i);
+    });
+    expect(await probe({ kind: 'http', port: at })).toEqual(passes);
+  });
+
+  it('fails by the protocol if anything else answers, or nothing until the end', async () => {
+    const answers = [
+      'SSH-2.0-OpenSSH_9.6\r\n',
+      '+OK\r\n',
+      'HTTP/1.1 OK fine\r\n\r\n',
+      'HTTP/2 200\r\n\r\n',
+      'HTTP/1.1 2',
+      '',
+    ];
+    for (const answer of answers) {
+      const at = await port((socket) => socket.end(answer));
+      expect([answer, await probe({ kind: 'http', port: at })]).toEqual([answer, nonsense]);
+    }
+    const greeting = await port((socket) => socket.write('+OK\r\n'));
+    expect(await probe({ kind: 'http', port: greeting })).toEqual(nonsense);
+    const resetting = await port((socket) => socket.resetAndDestroy());
+    expect(await probe({ kind: 'http', port: resetting })).toEqual(nonsense);
+  });
+
+  it('ends in time, and after little data', async () => {
+    const silent = await port(() => undefined);
+    expect(await probe({ kind: 'http', port: silent, timeoutMs: shortMs })).toEqual(timeout);
+    const interim = await port((socket) => {
+      const more = (): void => {
+        if (!socket.destroyed) socket.write('HTTP/1.1 100 Continue\r\n\r\n'.repeat(100), () => setImmediate(more));
+      };
+      more();
+    });
+    expect(await probe({ kind: 'http', port: interim })).toEqual(nonsense);
+    const endless = await http((_request, response) => {
+      const more = (): void => {
+        if (!response.destroyed) response.write('x'.repeat(100_000), () => setImmediate(more));
+      };
+      more();
+    });
+    expect(await probe({ kind: 'http', port: endless })).toEqual(passes);
+  });
+});
+
+describe('a probe over TLS', () => {
+  it('asks for the certificate of the host that it calls', async () => {
+    const asked: string[] = [];
+    const SNICallback = (name: string, done: (error: null) => void): void => {
+      asked.push(name);
+      done(null);
+    };
+    const at = await listen(createHttpsServer({ ...certificate, SNICallback }, (_, response) => response.end()));
+    const shop = { kind: 'http', port: at, tls: true, host: 'shop.example' } as const;
+    expect(await probe(shop)).toEqual(passes);
+    expect(await probe({ ...shop, tlsName: 'cart.example' })).toEqual(passes);
+    expect(asked).toEqual(['shop.example', 'cart.example']);
+  });
+
+  it('passes with any certificate', async () => {
+    const at = await listen(createHttpsServer(certificate, (_request, response) => response.end()));
+    expect(await probe({ kind: 'http', port: at, tls: true })).toEqual(passes);
+  });
+
+  it('fails by TLS if the handshake does, or if the server wants a certificate', async () => {
+    const plain = await http((_request, response) => response.end());
+    expect(await probe({ kind: 'http', port: plain, tls: true })).toEqual(tlsFails);
+    const closing = await port((socket) => socket.once('data', () => socket.destroy()));
+    expect(await probe({ kind: 'http', port: closing, tls: true })).toEqual(tlsFails);
+    const strict = createTlsServer({ ...certificate, requestCert: true, rejectUnauthorized: true });
+    strict.on('tlsClientError', () => undefined);
+    expect(await probe({ kind: 'http', port: await listen(strict), tls: true })).toEqual(tlsFails);
+  });
+
+  it('ends in time if the server says nothing', async () => {
+    const silent = await port(() => undefined);
+    expect(await probe({ kind: 'http', port: silent, tls: true, timeoutMs: shortMs })).toEqual(timeout);
+    expect(await probe({ kind: 'grpc', port: silent, tls: true, timeoutMs: shortMs })).toEqual(timeout);
+  });
+});
+
+/** A server that has the standard health service, or no service at all. */
+async function grpc(health: HealthService | undefined, tls = false): Promise<number> {
+  const server = new Server();
+  if (health !== undefined) server.addService(health.definition, health.implementation);
+  closing.push(() => server.forceShutdown());
+  const { cert, key } = certificate;
+  const pair = { cert_chain: Buffer.from(cert), private_key: Buffer.from(key) };
+  const credentials = tls ? ServerCredentials.createSsl(null, [pair]) : ServerCredentials.createInsecure();
+  return new Promise((resolve, reject) =>
+    server.bindAsync('127.0.0.1:0', credentials, (error, bound) => (error === null ? resolve(bound) : reject(error))),
+  );
+}
+
+describe('a probe over gRPC', () => {
+  it.each([false, true])('passes if the service is SERVING (TLS: %s)', async (tls) => {
+    const health = new HealthService(['shop.v1.Cart']);
+    const at = await grpc(health, tls);
+    const ask = (grpcService: string) => probe({ kind: 'grpc', port: at, grpcService, tls });
+    expect(await ask('')).toEqual(badStatus);
+    health.setServing(true);
+    expect(await ask('')).toEqual(passes);
+    expect(await ask('shop.v1.Cart')).toEqual(passes);
+    expect(await ask('unknown')).toEqual(badStatus);
+  });
+
+  it('speaks HTTP/2 as servers expect it', async () => {
+    const seen: unknown[] = [];
+    const server = createHttp2Server({ paddingStrategy: constants.PADDING_STRATEGY_MAX });
+    server.on('stream', (stream, headers) => {
+      seen.push(headers[':method'], headers[':path'], headers[':authority'], headers['content-type'], headers.te);
+      // An answer in pieces, and only to somebody who answers, too.
+      stream.session?.ping(() => {
+        stream.respond({ ':status': 200, 'content-type': 'application/grpc+proto' });
+        stream.write(Buffer.of(0, 0, 0));
+        setTimeout(() => stream.end(Buffer.of(0, 2, 8, 1)), 5);
+      });
+    });
+    const address = `${'web.'.repeat(50)}example`;
+    const at = await listen(server);
+    expect(await probe({ kind: 'grpc', port: at, address }, names('127.0.0.1'))).toEqual(passes);
+    const path = '/grpc.health.v1.Health/Check';
+    expect(seen).toEqual(['POST', path, `${address}:${at}`, 'application/grpc', 'trailers']);
+  });
+
+  it('fails by the status if the server has no health service', async () => {
+    expect(await probe({ kind: 'grpc', port: await grpc(undefined) })).toEqual(badStatus);
+  });
+
+  it('fails by the protocol if anything else answers', async () => {
+    expect(await probe({ kind: 'grpc', port: await http((_request, response) => response.end()) })).toEqual(nonsense);
+    expect(await probe({ kind: 'grpc', port: await port((socket) => socket.end()) })).toEqual(nonsense);
+    const answers: ((stream: ServerHttp2Stream) => void)[] = [
+      (stream) => {
+        stream.respond({ ':status': 200, 'content-type': 'text/html' });
+        stream.end('<p>');
+      },
+      (stream) => {
+        stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
+        stream.end('no message');
+      },
+      (stream) => {
+        stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
+        const more = (): void => {
+          if (!stream.destroyed) stream.write('x'.repeat(1_000), () => setImmediate(more));
+        };
+        more();
+      },
+      (stream) => stream.close(2),
+      (stream) => stream.session?.destroy(),
+    ];
+    for (const answer of answers) {
+      const server = createHttp2Server().on('stream', (stream) => answer(stream.on('error', () => undefined)));
+      expect([answer, await probe({ kind: 'grpc', port: await listen(server) })]).toEqual([answer, nonsense]);
+    }
+  });
+
+  it('ends in time, and after little data', async () => {
+    const silent = await port(() => undefined);
+    expect(await probe({ kind: 'grpc', port: silent, timeoutMs: shortMs })).toEqual(timeout);
+    const settings = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
+    const endless = await port((socket) => {
+      const more = (): void => {
+        if (!socket.destroyed)
+          socket.write(Buffer.concat(Array<Buffer>(1_000).fill(settings)), () => setImmediate(more));
+      };
+      more();
+    });
+    expect(await probe({ kind: 'grpc', port: endless })).toEqual(nonsense);
+    const mute = await listen(createHttp2Server().on('stream', (stream) => stream.on('error', () => undefined)));
+    expect(await probe({ kind: 'grpc', port: mute, timeoutMs: shortMs })).toEqual(timeout);
+  });
+});
+
+describe('a probe of a name', () => {
+  it('tries the permitted addresses in turn', async () => {
+    const at = await http((_request, response) => response.end());
+    const web = { kind: 'http', port: at, address: 'web.example' } as const;
+    const dialled: string[] = [];
+    const dial: ProberOptions['dial'] = (address) => {
+      dialled.push(address);
+      const code = { '10.0.0.1': 'ECONNREFUSED', '10.0.0.2': 'EHOSTUNREACH' }[address];
+      if (code !== undefined) return new Socket().destroy(failing(code));
+      // Nobody answers at 10.0.0.3.
+      return address === '127.0.0.1' ? new Socket().connect(at, address) : new Socket();
+    };
+    const found = names('10.0.0.1', '169.254.169.254', '10.0.0.2', '10.0.0.3', '127.0.0.1');
+    expect(await probe({ ...web, timeoutMs: 2_000 }, { ...found, dial })).toEqual(passes);
+    expect(dialled).toEqual(['10.0.0.1', '10.0.0.2', '10.0.0.3', '127.0.0.1']);
+    expect(await probe(web, { ...names('10.0.0.1', '10.0.0.2'), dial })).toEqual(refused);
+    expect(await probe(web, { ...names('10.0.0.2', '10.0.0.1'), dial })).toEqual(refused);
+    expect(await probe(web, { ...names('169.254.169.254'), dial })).toEqual({ refused: 'link-local address' });
+  });
+
+  it('fails if it has no address', async () => {
+    const lookUp: LookUp = (_name, answer) => answer(failing('ENOTFOUND'), []);
+    expect(await probe({ kind: 'tcp', port: 1, address: 'gone.example' }, { lookUp })).toEqual(nameless);
+  });
+
+  it('says nothing of the target if no name server answers', async () => {
+    const target = { kind: 'tcp', port: 1, address: 'web.example', timeoutMs: shortMs } as const;
+    const lookUp: LookUp = (_name, answer) => answer(failing('EAI_AGAIN'), []);
+    expect(await probe(target, { lookUp })).toEqual({ unknown: expect.any(String) });
+    expect(await probe(target, { lookUp: () => undefined })).toEqual({
+      unknown: expect.any(String),
+    });
+  });
+});
+
+describe('a prober', () => {
+  it('closes the socket of an aborted probe', async () => {
+    const aborting = new AbortController();
+    const at = await port(() => aborting.abort());
+    const aborted = { unknown: 'aborted' };
+    expect(await prober().probe(probeTarget({ kind: 'http', port: at }), aborting.signal)).toEqual(aborted);
+    expect(await prober().probe(probeTarget({ kind: 'http', port: at }), aborting.signal)).toEqual(aborted);
+  });
+});

@@ -1,0 +1,84 @@
+// The bounds of one member for another cluster, on a clock that the test moves.
+import { EventEmitter } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import type { ByteStream, Channel } from '../../../src/client/connection/channel.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { remoteBounds } from '../../../src/remote/bounds.ts';
+import { RemoteCluster } from '../../../src/remote/remote-cluster.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const { v1 } = rollcall;
+const mib = 1024 * 1024;
+const nameOf = (i: number) => ({ namespace: 'default', service: `s${i}` });
+
+function open() {
+  const clock = new ManualClock();
+  const stream = Object.assign(new EventEmitter().setMaxListeners(0), { write: () => true, cancel: () => undefined });
+  const channel: Channel = {
+    call: (_path, _request, answer) => (queueMicrotask(() => answer(null)), { cancel: () => undefined }),
+    stream: () => stream as unknown as ByteStream,
+    close: () => undefined,
+  };
+  const cluster = new RemoteCluster({ servers: ['far:1'], connect: async () => channel, clock }, () => 'own');
+  const pass = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 1_000) {
+      clock.advance(Math.min(left, 1_000));
+      await nextTurn();
+    }
+  };
+  return { cluster, pass, send: (bytes: Uint8Array) => stream.emit('data', bytes) };
+}
+
+/** Of the watch that was opened as number `i`, counted from 0. */
+function snapshotOf(i: number, bytes: number): Uint8Array {
+  const metadata = Object.fromEntries(['a', 'b', 'c', 'd'].map((key) => [key, 'x'.repeat(500)]));
+  const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
+  const events = Array.from({ length: Math.ceil(bytes / 2_100) }, (_, n) => ({
+    kind: v1.WatchEventKind.WATCH_EVENT_KIND_PUT,
+    instance: { spec: { ...nameOf(i), id: `i${n}`, endpoints, metadata } },
+  }));
+  const kind = v1.WatchBatchKind.WATCH_BATCH_KIND_SNAPSHOT;
+  return v1.WatchResponse.encode({ watchId: i + 1, kind, toRevision: 1, events }).finish();
+}
+
+it('follows a bounded number of services, each until nobody has asked for ten minutes', async () => {
+  const { cluster, pass } = open();
+  const { keptMs, servicesMax } = remoteBounds;
+  for (let i = 0; i < servicesMax; i++) cluster.read(nameOf(i));
+  cluster.listen(nameOf(0), () => undefined);
+  expect(() => cluster.read(nameOf(servicesMax))).toThrow(`follows ${servicesMax} services`);
+  await pass(keptMs);
+  expect(cluster.report().services).toHaveLength(servicesMax);
+  await pass(5_000);
+  expect(cluster.report().services).toEqual([nameOf(0)]);
+});
+
+it('keeps a bounded number of bytes of all services', async () => {
+  const { cluster, pass, send } = open();
+  const each = 7.5 * mib;
+  const fitting = Math.floor(remoteBounds.bytesMax / each);
+  for (let i = 0; i <= fitting; i++) cluster.read(nameOf(i));
+  await pass(1);
+  for (let i = 0; i < fitting; i++) send(snapshotOf(i, each));
+  // Time for more bytes a second.
+  await pass(10_000);
+  send(snapshotOf(fitting, each));
+  expect(cluster.read(nameOf(fitting - 1))).toMatchObject({ problem: '', instances: expect.anything() });
+  const refused = { problem: `it sends more than ${remoteBounds.bytesMax} bytes in all`, instances: undefined };
+  expect(cluster.read(nameOf(fitting))).toMatchObject(refused);
+});
+
+it('gives up a member that sends too many bytes a second', async () => {
+  const { cluster, pass, send } = open();
+  const { bytesMax, bytesPerSecondMax } = remoteBounds;
+  cluster.read(nameOf(0));
+  await pass(1);
+  const message = v1.WatchResponse.encode({ watchId: 999, errorMessage: 'x'.repeat(mib - 1_000) }).finish();
+  for (let i = 0; i < bytesMax / mib; i++) send(message);
+  await pass(1_000);
+  send(message);
+  expect(cluster.report().problem).toBe('');
+  send(message);
+  expect(cluster.report().problem).toBe(`far:1: it sends more than ${bytesPerSecondMax} bytes a second`);
+});

@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { FleetProcess } from '../../../../scripts/show/fleet-process.ts';
+import { busyText, nextText } from '../../../../scripts/show/machine.ts';
+import { FakeMember, until, v1 } from '../../../kit/doubles/fake-member.ts';
+
+it('says that the machine is busy where many threads wait for a core, and what to do', () => {
+  expect([busyText(1, 2), busyText(4, 2), busyText(9, 16)]).toEqual([undefined, undefined, undefined]);
+  expect(busyText(10.24, 2)).toBe('the machine is busy (load 10.2 on 2 cores)');
+  expect(nextText(busyText(10.24, 2))).toMatch(/^next: the machine is busy .+; end other work on it, then start it/);
+  expect(nextText(undefined)).toMatch(/^next: see why at the ends of the logs/);
+});
+
+it('lets a process of the fleet wait for members that take long', async () => {
+  let startMs: number | undefined;
+  const member = await FakeMember.start({
+    unary: () => {
+      startMs ??= performance.now();
+      if (performance.now() - startMs < 4_500) return { reason: 'NO_LEADER', retryAfterMs: 100 };
+      return v1.RegisterResponse.encode({ header: { revision: 9, member: 'a' }, incarnation: 9, leaseId: 3 });
+    },
+  });
+  const options = { service: 'greeter', id: 'greeter-1', servers: [member.address], ttlMs: 3_000 };
+  const service = new FleetProcess({ ...options, onExit: () => undefined });
+  try {
+    await until(() => service.incarnation > 0 || service.failure !== '', 'an answer');
+    expect([service.incarnation, service.failure]).toEqual([9, '']);
+  } finally {
+    await service.end('SIGKILL');
+    member.kill();
+  }
+});

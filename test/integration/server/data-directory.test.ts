@@ -1,0 +1,72 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import os, { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { shownProblem } from '../../../src/base/file-text.ts';
+import { memberConfigOf } from '../../../src/server/config.ts';
+import { dataDirectoryOf } from '../../../src/server/data-directory.ts';
+
+const rest = `memberId: a
+initialMembers: [{ id: a, peer: "127.0.0.1:7411", client: "127.0.0.1:7410" }]
+listen: { client: "127.0.0.1:7410", peer: "127.0.0.1:7411", http: "127.0.0.1:7412" }
+`;
+
+describe('the data directory', () => {
+  const home = mkdtempSync(join(tmpdir(), 'rollcall-home-'));
+  const environment = { HOME: home, DATA: '/srv/data' };
+  const configWith = (directory: string, workingDirectory = '/srv') =>
+    memberConfigOf(`dataDirectory: ${directory}\n${rest}`, 'm.yaml', workingDirectory, environment);
+
+  afterAll(() => rmSync(home, { recursive: true }));
+
+  it.each([
+    ['~/data', join(home, 'data')],
+    ['"~"', home],
+    ['${DATA}/a', '/srv/data/a'],
+    ['$DATA/$DATA', '/srv/data/srv/data'],
+    ['a~/b', '/srv/a~/b'],
+  ])('written as %s is as a shell reads it', (written, path) => {
+    expect(configWith(written)).toMatchObject({ dataDirectory: path, warnings: [] });
+  });
+
+  it('is the path as written where a member has its data there, with a warning', () => {
+    const literal = join(home, '~/data');
+    mkdirSync(literal, { recursive: true });
+    expect(configWith('~/data', home).dataDirectory).toBe(join(home, 'data'));
+    writeFileSync(join(literal, 'identity.json'), '{}');
+    const { dataDirectory, warnings } = configWith('~/data', home);
+    expect(dataDirectory).toBe(literal);
+    expect(warnings.map(shownProblem)).toEqual([
+      `m.yaml:1: dataDirectory: is read as ${literal}, because this member has its data there; stop it and move ` +
+        `the data to ${join(home, 'data')}`,
+    ]);
+  });
+
+  it('is refused if it begins with the home of another user, unless a member has its data there', () => {
+    expect(() => configWith('~rollcall/data', home)).toThrow(
+      /^m\.yaml:1: dataDirectory: begins with the home directory/,
+    );
+    const literal = join(home, '~rollcall/data');
+    mkdirSync(literal, { recursive: true });
+    writeFileSync(join(literal, 'identity.json'), '{}');
+    expect(configWith('~rollcall/data', home)).toMatchObject({ dataDirectory: literal, warnings: [] });
+  });
+
+  it('is refused where it names a variable that is not set', () => {
+    expect(() => configWith('${DTA}/a')).toThrow(/^m\.yaml:1: dataDirectory: names the variable DTA, which is not set/);
+  });
+});
+
+it('a user without a home needs none, unless the path begins with ~', () => {
+  const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
+    throw new Error('uv_os_homedir returned ENOENT');
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    homedir.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(dataDirectoryOf('data', '/srv', {})).toEqual({ path: '/srv/data' });
+  expect(dataDirectoryOf('~/data', '/srv', {}).problem).toContain('names the variable HOME, which is not set');
+});

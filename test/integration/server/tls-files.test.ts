@@ -1,0 +1,49 @@
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { memberUri } from '../../../src/base/certificate-names.ts';
+import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { expiryOf, TlsFiles } from '../../../src/server/tls-files.ts';
+import { until } from '../../kit/doubles/grpc-harness.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const nowMs = Date.now();
+const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-files-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const fileOf = (name: string): string => join(directory, name);
+const paths = { certificate: fileOf('member.crt'), key: fileOf('member.key'), memberCa: fileOf('ca.crt') };
+const authority = await newAuthority('members', nowMs);
+const issueTo = (id: string): ReturnType<typeof issue> =>
+  issue(authority, { name: id, uri: memberUri(id), hosts: [], nowMs });
+const own = await issueTo('a');
+writeFileSync(paths.certificate, own.certificate);
+writeFileSync(paths.key, own.key);
+writeFileSync(paths.memberCa, authority.certificate);
+
+it('a certificate that is missing is told once, and again after it was there', async () => {
+  const clock = new ManualClock();
+  const refusals: string[] = [];
+  const onRefused = ({ message }: Error): void => void refusals.push(message);
+  await TlsFiles.open({ paths, memberId: 'a', clock, onRefused, onRenewed: () => undefined });
+  const look = async (): Promise<void> => {
+    clock.advance(5_000);
+    await until(() => clock.pendingCount > 0, 'the files were read');
+  };
+  for (const times of [1, 2]) {
+    renameSync(paths.certificate, fileOf('away'));
+    for (let i = 0; i < 3; i++) await look();
+    expect(refusals).toHaveLength(times);
+    renameSync(fileOf('away'), paths.certificate);
+    await look();
+  }
+});
+
+it('an authority without the one that signed it is refused by `rollcall check`', async () => {
+  const clientCa = fileOf('clients.crt');
+  writeFileSync(clientCa, own.certificate);
+  const expiry = (): Promise<number> => expiryOf({ ...paths, clientCa }, 'a');
+  await expect(expiry()).rejects.toThrow('has the authority CN=a without the one that signed it; add CN=members');
+  writeFileSync(clientCa, own.certificate + authority.certificate);
+  expect(await expiry()).toBeGreaterThan(nowMs);
+});

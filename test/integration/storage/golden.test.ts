@@ -1,0 +1,142 @@
+// The log and a snapshot as feature level 1 writes them, byte by byte. What is on somebody's disk stays readable: a new
+// form gets a format of its own, behind a level where other members read it too. `REWRITE=1` writes the files anew.
+import { describe, expect, it } from 'vitest';
+import { firstLevel } from '../../../src/base/feature-levels.ts';
+import { extendPrefixHash } from '../../../src/base/hash.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import { encodeFeatureLevel, encodeMembership } from '../../../src/raft/system-entries.ts';
+import { encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
+import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import type { BackupHead } from '../../../src/storage/backup-file.ts';
+import { encodeBackup, readBackup } from '../../../src/storage/backup-file.ts';
+import type { Entry } from '../../../src/storage/log-types.ts';
+import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
+import { encodeSnapshot, receiveSnapshot } from '../../../src/storage/snapshot-stream.ts';
+import { openStateDirectory } from '../../../src/storage/state-directory.ts';
+import { loadState } from '../../../src/storage/state-loader.ts';
+import type { StateDirectory, StateSnapshot } from '../../../src/storage/state-store.ts';
+import { command, nameOf, register } from '../../kit/support/state-machine/driver.ts';
+import { golden } from '../../kit/project/golden.ts';
+import { emptyBase, membership, shown } from '../../kit/doubles/log-entries.ts';
+import { newLogDisk, openLog } from '../../kit/doubles/log-fixture.ts';
+
+/** What a young cluster has in its log: a leader's opening entry, commands, a change of the members, a level. */
+function someEntries(): Entry[] {
+  const batch = encodeBatch({
+    wallMs: 1_790_000_000_000,
+    elapsedMs: 12,
+    commands: [encodeCommand(command(register(nameOf('web-1')))), encodeCommand(command(register(nameOf('web-2'))))],
+  });
+  const said = encodeMembership({ ...membership, removedIds: ['x'] });
+  const entries: Entry[] = [];
+  let last = emptyBase;
+  for (const data of [new Uint8Array(0), batch, said, encodeFeatureLevel(firstLevel)]) {
+    const index = last.index + 1;
+    last = { index, term: 1, hash: extendPrefixHash(last.hash, index, 1, data) };
+    entries.push({ ...last, data });
+  }
+  return entries;
+}
+
+async function filesOf(disk: MemoryDisk): Promise<Map<string, Uint8Array>> {
+  const files = new Map<string, Uint8Array>();
+  for (const name of await disk.list('log')) {
+    const content = await disk.read(`log/${name}`);
+    if (content !== undefined && content.some((byte) => byte !== 0)) files.set(`log/${name}`, content);
+  }
+  return files;
+}
+
+async function emptyDirectory(): Promise<StateDirectory> {
+  const disk = new MemoryDisk();
+  return openStateDirectory({ disk, engine: new MemoryStateEngine({ disk, clock: new SystemClock() }) });
+}
+
+/** Of the state after the first two entries. */
+async function someSnapshot(): Promise<StateSnapshot> {
+  const state = new RegistryState();
+  for (const { index, term, data } of someEntries().slice(0, 2)) state.apply({ index, term, data });
+  const directory = await emptyDirectory();
+  const frozen = state.freeze();
+  const { index, term, revision } = frozen.position;
+  const prefixHash = someEntries()[1]?.hash ?? '';
+  await directory.store.flush([...frozen.changes()], {
+    index,
+    term,
+    revision,
+    stateHash: frozen.stateHash,
+    prefixHash,
+  });
+  return directory.store.openSnapshot();
+}
+
+async function joined(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const all: Uint8Array[] = [];
+  for await (const chunk of chunks) all.push(chunk);
+  return Buffer.concat(all);
+}
+
+async function* each(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield* chunks;
+}
+
+describe('golden files of feature level 1', () => {
+  it('of the log, which is read as it was written', async () => {
+    const entries = someEntries();
+    const disk = await newLogDisk();
+    const { log } = await openLog(disk);
+    await log.append(entries.slice(0, 1), 0);
+    await log.append(entries.slice(1), 1);
+    await log.close();
+    const kept = golden('log-v1.hex', await filesOf(disk));
+    const found = new MemoryDisk();
+    await found.makeDirectory('log');
+    for (const [path, content] of kept) await found.writeWhole(path, content);
+    const { log: again, recovered } = await openLog(found);
+    expect(shown(recovered.entries)).toEqual(shown(entries));
+    expect(recovered).toMatchObject({ base: emptyBase, membership, torn: undefined });
+    await again.close();
+  });
+
+  it('of a snapshot, from which the same state is loaded', async () => {
+    const snapshot = await someSnapshot();
+    const { mark } = snapshot;
+    const kept = golden('snapshot-v1.hex', new Map([['snapshot', await joined(encodeSnapshot(snapshot, membership))]]));
+    const taken = await emptyDirectory();
+    const received = await receiveSnapshot(each(kept.values()), taken);
+    expect(received).toMatchObject({ membership, mark });
+    await taken.activate(received.staged);
+    const loaded = new RegistryState();
+    await loadState(taken.store, {
+      begin: (mark) => loaded.beginLoad(mark),
+      add: (key, value) => loaded.addLoaded(key, value),
+      finish: () => loaded.finishLoad(),
+    });
+    expect([loaded.stateHash(), loaded.featureLevel]).toEqual([mark.stateHash, firstLevel]);
+  });
+
+  it('of a backup, which all later versions read', async () => {
+    const snapshot = await someSnapshot();
+    const { mark } = snapshot;
+    const head: BackupHead = {
+      clusterId: 'c'.repeat(32),
+      memberId: 'a',
+      timeMs: 1_790_000_000_000,
+      version: '1.0.0',
+      featureLevel: firstLevel,
+      appliedIndex: mark.index,
+      revision: mark.revision,
+    };
+    const written = await joined(encodeBackup(head, encodeSnapshot(snapshot, membership)));
+    const kept = golden('backup-v1.hex', new Map([['backup', written]]));
+    const heads: unknown[] = [];
+    const loaded = new RegistryState();
+    loaded.beginLoad(mark);
+    for await (const pairs of readBackup(each(kept.values()), (...found) => heads.push(found))) {
+      for (const { key, value } of pairs) loaded.addLoaded(key, value ?? new Uint8Array(0));
+    }
+    expect(heads).toEqual([[head, { mark, membership }]]);
+    expect(loaded.finishLoad().stateHash).toBe(mark.stateHash);
+  });
+});

@@ -1,0 +1,342 @@
+// The rules of a sync, between two registries in memory, on virtual time.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { type Copy, type News, type Original, SyncError, type Target } from '../../../src/sync/connector.ts';
+import { Mirror, mirrorTimes, Owner } from '../../../src/sync/mirror.ts';
+import { ServiceNames } from '../../../src/sync/names.ts';
+import { cases, firstSeed } from '../../kit/project/effort.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { registry } from '../../kit/support/sync/helpers.ts';
+
+const waitMs = 85_000;
+
+/** `web/1` is up, `web/1!` is down, and `web/1*` is a copy. */
+function newsOf(kind: News['kind'], names: readonly string[]): News {
+  const services = new Map<string, Original[]>();
+  for (const name of names) {
+    const [, service = '', id, mark] = /^([^/]+)(?:\/(\w+)([!*])?)?$/.exec(name) ?? [];
+    const metadata = mark === '*' ? { 'rollcall-sync': 'any' } : {};
+    const found =
+      id === undefined ? [] : [{ id, endpoints: [], metadata, status: mark === '!' ? 'down' : 'up' } as const];
+    services.set(service, [...(services.get(service) ?? []), ...found]);
+  }
+  return { kind, services };
+}
+
+class MemoryTarget implements Target {
+  readonly copies = new Map<string, Copy>();
+  readonly log: string[] = [];
+  readonly others = new Set<string>();
+  readonly refused = new Set<string>();
+  isDown = false;
+
+  get names(): readonly string[] {
+    return [...this.copies].map(([name, { isCallable }]) => `${name}${isCallable ? '' : '!'}`).sort();
+  }
+
+  read(): Promise<readonly Copy[]> {
+    return this.#answer(() => [...this.copies.values()]);
+  }
+
+  copyOf(service: string, { id, status }: Pick<Original, 'id' | 'status'>, _from = '', cluster = 'ours'): Copy {
+    return { service, id, isCallable: status === 'up', content: `${status} ${cluster}`, cluster };
+  }
+
+  write(copies: readonly Copy[]) {
+    return this.#answer(() =>
+      copies.flatMap((copy) => {
+        const name = `${copy.service}/${copy.id}`;
+        this.log.push(`+${name}`);
+        if (this.refused.has(name)) return [{ copy, reason: 'taken' }];
+        this.copies.set(name, copy);
+        return [];
+      }),
+    );
+  }
+
+  remove(copies: readonly Copy[]): Promise<void> {
+    return this.#answer(() => {
+      for (const { id, service } of copies)
+        if (this.copies.delete(`${service}/${id}`)) this.log.push(`-${service}/${id}`);
+    });
+  }
+
+  hasOthers(service: string): Promise<boolean> {
+    return this.#answer(() => this.others.has(service));
+  }
+
+  #answer<T>(make: () => T): Promise<T> {
+    return this.isDown ? Promise.reject(new SyncError('the target is down')) : Promise.resolve(make());
+  }
+}
+
+class World {
+  readonly clock = new ManualClock();
+  readonly target = new MemoryTarget();
+  readonly mirror: Mirror;
+  /** How often the source was asked for news. */
+  asked = 0;
+  /** The next `follow` begins with it; undefined: it fails. */
+  listed: readonly string[] | undefined;
+  #tell: ((news: News | Error) => void) | undefined;
+
+  constructor(present: readonly string[], { cluster = 'ours', fields = {}, takesOver = false } = {}) {
+    for (const [service, all] of newsOf('list', present).services) {
+      for (const each of all)
+        this.target.copies.set(`${service}/${each.id}`, this.target.copyOf(service, each as Original, '', cluster));
+    }
+    this.mirror = new Mirror({
+      direction: 'import',
+      source: { follow: () => this.#follow() },
+      target: this.target,
+      names: new ServiceNames(registry(fields), 'import'),
+      clock: this.clock,
+      waitMs,
+      owner: new Owner('ours', takesOver),
+      before: undefined,
+      onChanged: () => undefined,
+    });
+  }
+
+  async start(listed: readonly string[] | undefined): Promise<this> {
+    this.listed = listed;
+    void this.mirror.run(new AbortController().signal);
+    await nextTurn();
+    return this;
+  }
+
+  async list(names: readonly string[], kind: News['kind'] = 'list'): Promise<void> {
+    this.listed = names;
+    await this.tell(newsOf(kind, names));
+  }
+
+  async tell(news: News | Error): Promise<void> {
+    if (news instanceof Error) this.listed = undefined;
+    this.#tell?.(news);
+    await nextTurn();
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= 1_000) {
+      this.clock.advance(1_000);
+      await nextTurn();
+    }
+  }
+
+  async *#follow(): AsyncGenerator<News> {
+    if (this.listed === undefined) throw new SyncError('the source is down');
+    yield newsOf('list', this.listed);
+    for (;;) {
+      this.asked += 1;
+      const news = await new Promise<News | Error>((resolve) => (this.#tell = resolve));
+      if (news instanceof Error) throw news;
+      yield news;
+    }
+  }
+}
+
+const inStep = (names: readonly string[]): Promise<World> => new World(names).start(names);
+const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `big/${100 + i}`);
+
+describe('a mirror', () => {
+  it('writes new copies before it removes old ones, and nothing that is equal', async () => {
+    const world = await new World(['web/1', 'db/1']).start(['web/2', 'db/1']);
+    expect(world.target.log).toEqual(['+web/2', '-web/1']);
+    await world.pass(2 * mirrorTimes.rereadTargetMs);
+    expect(world.target.log).toHaveLength(2);
+  });
+
+  it('copies no copy, and no service that is not wanted', async () => {
+    const fields = { import: ['web*', 'db'], except: ['web-test'] };
+    const world = await new World([], { fields }).start(['web/1', 'web/2*', 'web-test/1', 'DB/1!', 'cart/1']);
+    expect(world.target.names).toEqual(['db/1!', 'web/1']);
+  });
+
+  it('changes nothing before the first list, however long that takes', async () => {
+    const world = await new World(['web/1', 'web/2']).start(undefined);
+    await world.pass(3 * waitMs);
+    expect(world.target.log).toEqual([]);
+    expect(world.mirror.status).toMatchObject({ problem: 'the source is down', currentMs: 0 });
+  });
+
+  it('asks for more news only after it has written, so that a drain waits for the target', async () => {
+    const world = await inStep(['web/1']);
+    world.target.isDown = true;
+    await world.list(['web/1!']);
+    expect([world.asked, world.mirror.status.problem]).toEqual([1, 'the target is down']);
+    world.target.isDown = false;
+    await world.pass(1_000);
+    expect([world.asked, world.mirror.status.problem, world.target.names]).toEqual([2, '', ['web/1!']]);
+  });
+
+  it('writes again what somebody has removed or changed', async () => {
+    const world = await inStep(['web/1', 'web/2']);
+    world.target.copies.delete('web/1');
+    world.target.copies.set('web/2', world.target.copyOf('web', { id: '2', status: 'down' }));
+    await world.pass(mirrorTimes.rereadTargetMs);
+    expect(world.target.names).toEqual(['web/1', 'web/2']);
+  });
+
+  it('finds a change that no event has told by a new list', async () => {
+    const world = await inStep(['web/1']);
+    world.listed = ['web/1', 'web/2'];
+    await world.pass(mirrorTimes.relistSourceMs);
+    await world.tell(newsOf('events', []));
+    expect(world.target.names).toEqual(['web/1', 'web/2']);
+  });
+
+  it('says what the target refuses, and tries it again only after it has read the target', async () => {
+    const world = new World([]);
+    world.target.refused.add('web/1');
+    await (await world.start(['web/1', 'web/2'])).pass(10_000);
+    expect(world.target.log).toEqual(['+web/1', '+web/2']);
+    expect(world.mirror.status).toMatchObject({ copies: 1, leftOutInstances: [{ id: '1', reason: 'taken' }] });
+    world.target.refused.clear();
+    await world.pass(mirrorTimes.rereadTargetMs);
+    expect(world.mirror.status).toMatchObject({ copies: 2, leftOut: 0 });
+  });
+
+  it('keeps the name that is being called if a second one becomes the same', async () => {
+    const world = await new World([]).start(['a:b/1']);
+    await world.list(['a:b/1', 'a-b/2']);
+    expect(world.target.names).toEqual(['a-b/1']);
+    expect(world.mirror.status.leftOutInstances).toMatchObject([
+      { id: '2', reason: expect.stringContaining('rename') },
+    ]);
+    const renamed = await new World([], { fields: { rename: { 'A:B': 'c' } } }).start(['a:b/1', 'a-b/2']);
+    expect(renamed.target.names).toEqual(['a-b/2', 'c/1']);
+  });
+});
+
+describe('a removal', () => {
+  it('counts at once if the source reports it, also for the last instance and for many', async () => {
+    const world = await inStep(['web/1', ...many(20)]);
+    await world.tell(newsOf('events', ['web', 'big']));
+    expect(world.target.names).toEqual([]);
+  });
+
+  it('of the last instance waits for the stated time if only a list lacks it, and says so', async () => {
+    const world = await inStep(['web/1', 'web/2', 'db/1']);
+    await world.list(['web/1']);
+    const waiting = [{ reason: 'last', copies: 1, untilMs: world.clock.wallMs() + waitMs }];
+    expect(world.mirror.status.waiting).toEqual(waiting);
+    await world.pass(waitMs - 1_000);
+    expect(world.target.names).toEqual(['db/1', 'web/1']);
+    await world.pass(1_000);
+    expect([world.target.names, world.mirror.status.waiting]).toEqual([['web/1'], []]);
+  });
+
+  it('of the last instance waits no longer once callers have another one', async () => {
+    const world = await inStep(['web/1', 'db/1', 'cart/1']);
+    await world.list(['cart/1']);
+    await world.list(['cart/1', 'web/2']);
+    expect(world.target.names).toEqual(['cart/1', 'db/1', 'web/2']);
+    world.target.others.add('db');
+    await world.pass(1_000);
+    expect(world.target.names).toEqual(['cart/1', 'web/2']);
+  });
+
+  it.each([
+    [9, 20, false],
+    [10, 20, true],
+    [19, 200, false],
+    [20, 200, true],
+  ])('of %i of %i instances together waits: %s', async (gone, all, waits) => {
+    const world = await inStep(many(all));
+    await world.list(many(all - gone));
+    expect(world.target.names).toHaveLength(waits ? all : all - gone);
+    expect(world.mirror.status.waiting).toMatchObject(waits ? [{ reason: 'many', copies: gone }] : []);
+  });
+
+  it('of many does not wait if new ones replace them, or nobody called them', async () => {
+    const world = await inStep(many(20));
+    const next = many(20).map((name) => `${name}0`);
+    await world.list(next);
+    expect(world.target.names).toEqual(next);
+    await world.list(['big/1', ...next.map((name) => `${name}!`)]);
+    await world.list(['big/1']);
+    expect(world.target.names).toEqual(['big/1']);
+  });
+
+  it('does not follow from an empty answer, even if the services have other instances', async () => {
+    const world = await inStep(['web/1', 'db/1']);
+    world.target.others.add('web').add('db');
+    await world.list([]);
+    await world.pass(60_000);
+    await world.list(['web/1', 'db/1']);
+    await world.pass(waitMs);
+    expect(world.target.log).toEqual([]);
+  });
+
+  it('waits after a restart of the source, while its instances come back one by one', async () => {
+    const world = await inStep(['web/1', 'web/2', 'web/3']);
+    await world.list(['web/1'], 'list-after-restart');
+    await world.tell(newsOf('events', ['web/1', 'web/2']));
+    await world.pass(waitMs - 1_000);
+    expect(world.target.log).toEqual([]);
+    await world.pass(1_000);
+    expect(world.target.log).toEqual(['-web/3']);
+  });
+
+  it('never comes while the source fails, and waits the whole time again after that', async () => {
+    const world = await inStep(['web/1', 'web/2', 'db/1']);
+    await world.list(['web/1', 'web/2']);
+    await world.tell(new SyncError('cut'));
+    await world.pass(3 * waitMs);
+    world.listed = ['web/1'];
+    await world.pass(waitMs);
+    expect(world.target.log).toEqual([]);
+    await world.pass(1_000);
+    expect(world.target.names).toEqual(['web/1']);
+  });
+});
+
+describe('copies of another cluster', () => {
+  it('stay as they are', async () => {
+    const world = await new World(['web/1', 'web/2'], { cluster: 'production' }).start(['web/1', 'web/3']);
+    await world.pass(2 * waitMs);
+    expect(world.target.log).toEqual([]);
+    expect(world.mirror.status.problem).toMatch(/another cluster of Rollcall \(production\).*--take-over/);
+  });
+
+  it('are taken over once, and stay until its instances have had time to register', async () => {
+    const world = await new World(['web/1', 'web/2'], { cluster: 'former', takesOver: true }).start(['web/1']);
+    await world.pass(waitMs - 1_000);
+    expect(world.target.log).toEqual(['+web/1']);
+    await world.pass(1_000);
+    expect(world.target.names).toEqual(['web/1']);
+    world.target.copies.set('db/1', world.target.copyOf('db', { id: '1', status: 'up' }, '', 'third'));
+    await world.pass(mirrorTimes.rereadTargetMs);
+    expect(world.mirror.status.problem).toContain('third');
+  });
+});
+
+it('any news and failures end with equal sides, and no copy goes while its original is there', async () => {
+  const name = fc.constantFrom(...['a', 'b', 'c'].flatMap((service) => [1, 2, 3].map((id) => `${service}/${id}`)));
+  const action = fc.constantFrom('list', 'list-after-restart', 'events', 'source fails', 'target fails');
+  const step = fc.record({ names: fc.uniqueArray(name), action, seconds: fc.constantFrom(1, 2, 30) });
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
+      const world = await inStep([]);
+      for (const { action: what, names, seconds } of steps) {
+        const from = world.target.log.length;
+        world.target.isDown = what === 'target fails';
+        if (what === 'source fails') await world.tell(new SyncError('cut'));
+        else if (what === 'events') await world.list(['a', 'b', 'c', ...names], what);
+        else await world.list(names, what === 'list' ? what : 'list-after-restart');
+        await world.pass(seconds * 1_000);
+        const wrong = world.target.log
+          .slice(from)
+          .filter((line) => what === 'source fails' || names.some((each) => line === `-${each}`));
+        expect(wrong).toEqual([]);
+      }
+      const { names = [] } = steps.at(-1) ?? {};
+      world.target.isDown = false;
+      await world.list(names);
+      await world.pass(waitMs + 2_000);
+      expect([world.target.names, world.mirror.status.copies]).toEqual([names.toSorted(), names.length]);
+    }),
+    { numRuns: cases(200), seed: firstSeed },
+  );
+});

@@ -1,0 +1,203 @@
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { auditBounds, type AuditEvent, AuditLog } from '../../../src/telemetry/audit-log.ts';
+import { firstSeed } from '../../kit/project/effort.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const change: AuditEvent = {
+  actor: 'cert:operator',
+  origin: '127.0.0.1:50000',
+  method: 'Deregister',
+  outcome: 'OK',
+  target: 'default/web/web-1',
+  revision: 7,
+};
+const refusal: AuditEvent = { ...change, outcome: 'PERMISSION_DENIED', revision: undefined, message: 'no right' };
+const maxBytes = auditBounds.maxBytesMin;
+
+let file = '';
+let clock = new ManualClock();
+let failures: string[] = [];
+let log: AuditLog;
+
+beforeEach(async () => {
+  file = join(await mkdtemp(join(tmpdir(), 'rollcall-audit-')), 'audit.log');
+  clock = new ManualClock();
+  failures = [];
+  log = logAt(file);
+});
+afterEach(async () => {
+  await log.close();
+  await rm(dirname(file), { recursive: true });
+});
+
+function logAt(path: string): AuditLog {
+  return new AuditLog({ file: path, maxBytes, clock, onFailed: ({ message }) => failures.push(message) });
+}
+
+async function linesIn(path = file): Promise<Record<string, unknown>[]> {
+  await log.flush();
+  const text = await readFile(path, 'utf8');
+  return text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as Record<string, unknown>]));
+}
+
+describe('the audit log', () => {
+  it('has a line with time for each change, and nothing that is no field of it', async () => {
+    log.write({ ...change, token: 'planted-secret' } as AuditEvent);
+    log.write({ ...change, revision: 8 });
+    const time = '2026-01-01T00:00:00.000Z';
+    expect(await linesIn()).toEqual([
+      { time, ...change },
+      { time, ...change, revision: 8 },
+    ]);
+  });
+
+  it('shortens and escapes whatever texts it gets, and stays readable', async () => {
+    const points = fc.array(fc.nat(0x10ffff), { maxLength: auditBounds.textUnitsMax });
+    const text = points.map((each) => String.fromCodePoint(...each));
+    const odd = fc.constantFrom('\n', '\u0085', '\u2028', '\u202e', '\u2066', '\u{e0001}', '\ud800', '"');
+    const parts = fc.array(fc.oneof(text, odd), { maxLength: 5 });
+    // As many as fit into one file.
+    const targets = fc.sample(parts, { numRuns: 20, seed: firstSeed }).map((each) => each.join(''));
+    for (const target of targets) log.write({ ...change, target });
+    await log.flush();
+    const lines = (await readFile(file, 'utf8')).trimEnd().split('\n');
+    expect(lines).toHaveLength(targets.length);
+    for (const [i, target] of targets.entries()) {
+      expect(lines[i]).not.toMatch(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Surrogate}]/u);
+      const told = (JSON.parse(lines[i] ?? '') as AuditEvent).target ?? '';
+      expect(told.length).toBeLessThanOrEqual(auditBounds.textUnitsMax);
+      if (target.length <= auditBounds.textUnitsMax) expect(told).toBe(target.replace(/\p{Surrogate}/gu, '\ufffd'));
+    }
+  });
+
+  it('keeps the last lines in two files of the given size', async () => {
+    const count = 2_000;
+    for (let revision = 1; revision <= count; revision++) log.write({ ...change, revision });
+    const [older, newer] = [await linesIn(`${file}.previous`), await linesIn()];
+    expect((await stat(file)).size).toBeLessThanOrEqual(maxBytes);
+    expect((await stat(`${file}.previous`)).size).toBeLessThanOrEqual(maxBytes);
+    const revisions = [...older, ...newer].map(({ revision }) => revision);
+    const begin = count - revisions.length + 1;
+    expect(begin).toBeGreaterThan(1);
+    expect(revisions).toEqual(Array.from(revisions, (_, i) => begin + i));
+  });
+
+  it('continues a file whose last line was cut', async () => {
+    await writeFile(file, '{"time":');
+    log.write(change);
+    await log.flush();
+    expect(await readFile(file, 'utf8')).toMatch(/^\{"time":\n\{"time":".*\}\n$/);
+  });
+});
+
+describe('an audit log that logrotate takes care of', () => {
+  const rotations: Readonly<Record<string, (to: string) => Promise<void>>> = {
+    create: async (to) => {
+      await rename(file, to);
+      await writeFile(file, '');
+    },
+    nocreate: (to) => rename(file, to),
+    copytruncate: async (to) => {
+      await copyFile(file, to);
+      await truncate(file);
+    },
+  };
+
+  it.each(Object.keys(rotations))('keeps every line with "%s", beyond its own size too', async (mode) => {
+    const lineBytes = Buffer.byteLength(JSON.stringify({ time: '2026-01-01T00:00:00.000Z', ...change })) + 5;
+    // Nearly one file before the rotation, and more than another one after it.
+    const count = Math.floor((1.8 * maxBytes) / lineBytes);
+    for (let revision = 1; revision <= count; revision++) {
+      log.write({ ...change, revision });
+      if (revision % 50 === 0) await log.flush();
+      if (revision === Math.floor(count / 2)) {
+        await log.flush();
+        await rotations[mode]?.(`${file}.1`);
+      }
+    }
+    await log.flush();
+    const revisions: number[] = [];
+    for (const name of await readdir(dirname(file))) {
+      for (const line of await linesIn(join(dirname(file), name))) revisions.push(Number(line['revision']));
+    }
+    expect(revisions.toSorted((a, b) => a - b)).toEqual(Array.from({ length: count }, (_, i) => i + 1));
+    expect((await linesIn()).at(-1)).toMatchObject({ revision: count });
+  });
+});
+
+describe('equal refusals', () => {
+  it('become one line at once and one with their number after a minute', async () => {
+    for (let i = 0; i < 5; i++) log.write({ ...refusal, origin: `127.0.0.1:${i}` });
+    log.write({ ...refusal, target: 'default/web/web-2' });
+    expect(await linesIn()).toHaveLength(2);
+    clock.advance(60_000);
+    expect((await linesIn()).slice(2)).toEqual([
+      expect.objectContaining({ time: '2026-01-01T00:01:00.000Z', target: 'default/web/web-1', count: 4 }),
+    ]);
+    log.write(refusal);
+    clock.advance(60_000);
+    expect(await linesIn()).toHaveLength(4);
+  });
+
+  it('that are still counted are written when the log closes', async () => {
+    for (let i = 0; i < 3; i++) log.write(refusal);
+    await log.close();
+    expect((await linesIn()).map(({ count }) => count)).toEqual([undefined, 2]);
+  });
+
+  it('are only counted together once there are too many different ones', async () => {
+    const { refusalsMax } = auditBounds;
+    for (let i = 0; i < refusalsMax + 10; i++) log.write({ ...refusal, target: `${i}` });
+    expect(await linesIn()).toHaveLength(refusalsMax);
+    clock.advance(60_000);
+    const lines = await linesIn();
+    expect(lines).toHaveLength(refusalsMax + 1);
+    expect(lines.at(-1)).toMatchObject({ outcome: 'REFUSED', count: 10 });
+    log.write(refusal);
+    expect(await linesIn()).toHaveLength(refusalsMax + 2);
+  });
+});
+
+describe('lines for which the disk is too slow', () => {
+  it('are dropped, and their number is written', async () => {
+    // Nothing reaches the disk within one turn of the event loop.
+    const count = 1_000;
+    const long = '\u0001'.repeat(auditBounds.textUnitsMax);
+    for (let revision = 1; revision <= count; revision++)
+      log.write({ ...change, revision, reason: long, message: long });
+    const [written, dropped] = (await linesIn()).slice(-2);
+    expect(dropped).toMatchObject({ outcome: 'DROPPED', count: count - Number(written?.['revision']) });
+    expect(Number(dropped?.['count'])).toBeGreaterThan(0);
+    expect(failures).toEqual([]);
+  });
+
+  it('is opened at the start, and a failure is reported before there is a line', async () => {
+    log.open();
+    expect(await linesIn()).toEqual([]);
+    await log.close();
+    log = logAt(join(dirname(file), 'later', 'audit.log'));
+    log.open();
+    await log.flush();
+    expect(failures).toEqual([expect.stringMatching(/^ENOENT/)]);
+  });
+
+  it('or that it does not take are told once, and the log goes on when it does', async () => {
+    const path = join(dirname(file), 'later', 'audit.log');
+    log = logAt(path);
+    log.write(change);
+    await log.flush();
+    log.write(change);
+    await log.flush();
+    expect(failures).toEqual([expect.stringMatching(/^ENOENT/)]);
+    await mkdir(dirname(path));
+    log.write(change);
+    expect(await linesIn(path)).toEqual([
+      expect.objectContaining({ outcome: 'OK' }),
+      expect.objectContaining({ outcome: 'DROPPED', count: 2 }),
+    ]);
+  });
+});

@@ -1,0 +1,96 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { RequestOf } from '../../../src/client/calls/answers.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
+import { CallReporter } from '../../../src/client/tracing/call-reporter.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { startRegistry } from '../../../src/testkit/index.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const { callReportMsMax, callReportMsMin, firstCallReportMs, watchesMax } = clientLimits;
+
+/** @param answer The time until the next report, or the error of the member. */
+function open(answer: number | ClientError = callReportMsMin, serviceName?: string) {
+  const clock = new ManualClock();
+  const reports: RequestOf<'reportCalls'>[] = [];
+  const send = async (report: RequestOf<'reportCalls'>) => {
+    reports.push(report);
+    if (answer instanceof ClientError) throw answer;
+    const { ReportCallsResponse } = rollcall.v1;
+    return ReportCallsResponse.decode(ReportCallsResponse.encode({ nextMs: answer }).finish());
+  };
+  const reportsAfter = async (ms: number): Promise<number> => {
+    clock.advance(ms);
+    await nextTurn();
+    return reports.length;
+  };
+  return { reporter: new CallReporter({ serviceName, clock, send }), reports, reportsAfter };
+}
+
+it('reports the calls since the last report, and stops when nothing is followed', async () => {
+  const { reporter, reports, reportsAfter } = open(callReportMsMin, 'shop/cart');
+  const meter = reporter.meterOf({ service: 'pay' });
+  meter.add(1, false);
+  meter.add(3, true);
+  await reportsAfter(firstCallReportMs);
+  meter.users -= 1;
+  await reportsAfter(callReportMsMin);
+  expect(await reportsAfter(callReportMsMax)).toBe(2);
+  const digest = { namespace: 'default', service: 'pay', calls: 2, errors: 1, totalUs: 4_000, slowestUs: 3_000 };
+  expect(reports).toMatchObject([
+    { namespace: 'shop', service: 'cart', intervalMs: firstCallReportMs, digests: [digest] },
+    { intervalMs: callReportMsMin, digests: [{ calls: 0 }] },
+  ]);
+});
+
+it.each([
+  ['asks for no pause', 0, callReportMsMin],
+  ['asks for too long a pause', 2 ** 40, callReportMsMax],
+  ['cannot be reached', new ClientError('UNAVAILABLE', 'UNREACHABLE', 'no connection'), callReportMsMin],
+  ['refuses the report', new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right'), callReportMsMax],
+])('keeps its pause within bounds if the member %s', async (_what, answer, pauseMs) => {
+  const { reporter, reportsAfter } = open(answer);
+  reporter.meterOf({ service: 'pay' });
+  expect([await reportsAfter(firstCallReportMs), await reportsAfter(pauseMs - 1), await reportsAfter(1)]).toEqual([
+    1, 1, 2,
+  ]);
+});
+
+it('sends no more digests than a member takes', async () => {
+  const { reporter, reports, reportsAfter } = open();
+  for (let i = 0; i <= watchesMax; i++) reporter.meterOf({ service: `s${i}` });
+  await reportsAfter(firstCallReportMs);
+  expect(reports[0]?.digests).toHaveLength(watchesMax);
+});
+
+it.each([
+  ['web-1', 'web'],
+  // `rollcall watch` sets no id.
+  [undefined, 'registered'],
+])('with ROLLCALL_ID %s, the program is named %s', async (id, service) => {
+  vi.stubEnv('ROLLCALL_SERVICE', 'web').stubEnv('ROLLCALL_ID', id);
+  const { reporter, reports, reportsAfter } = open();
+  vi.unstubAllEnvs();
+  reporter.registered({ service: 'registered' });
+  reporter.meterOf({ service: 'pay' });
+  await reportsAfter(firstCallReportMs);
+  expect(reports).toMatchObject([{ service }]);
+});
+
+it.each(['', 'Web', 'a/b/c'])('refuses the name "%s"', (serviceName) => {
+  expect(() => new RollcallClient({ serviceName })).toThrow('serviceName: must be SERVICE or NAMESPACE/SERVICE');
+});
+
+it('a client with reportCalls: false is on the map without a name or figures', async () => {
+  const registry = await startRegistry();
+  const quiet = new RollcallClient({ servers: registry.address, serviceName: 'quiet', reportCalls: false });
+  const later = new RollcallClient({ servers: registry.address, serviceName: 'later' });
+  onTestFinished(() => (quiet.close(), later.close(), registry.stop()));
+  await quiet.resolver('pay').ready();
+  later.resolver('pay');
+  // A report of the first client would have come before that of the second.
+  await vi.waitUntil(async () => (await later.map()).arrows.some(({ caller }) => caller === 'default/later'), 20_000);
+  expect((await later.map()).arrows).toMatchObject([{ reporting: 1 }, { identity: 'anonymous', reporting: 0 }]);
+});

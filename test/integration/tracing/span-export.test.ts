@@ -1,0 +1,99 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { TakenCall } from '../../../src/base/call-span.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { SpanExport, type TracingSettings } from '../../../src/telemetry/span-export.ts';
+import { spanBounds } from '../../../src/telemetry/span-queue.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { Collector } from '../../kit/support/tracing/collector.ts';
+
+const traceId = 'a'.repeat(32);
+const sampled = `00-${traceId}-${'b'.repeat(16)}-01`;
+const unsampled = sampled.replace(/1$/, '0');
+
+async function open(given: Partial<TracingSettings> = {}) {
+  const collector = await Collector.start();
+  onTestFinished(() => collector.stop());
+  const clock = new ManualClock();
+  const dropped = { rate: 0, queue: 0, collector: 0 };
+  const failures: string[] = [];
+  const spans = new SpanExport({
+    settings: { endpoint: `${collector.url}/v1/traces`, samplePercent: 100, callsPerSecondMax: 100_000, ...given },
+    resource: { 'service.name': 'test' },
+    clock,
+    random: new SeededRandom(1),
+    onDropped: (cause, count) => (dropped[cause] += count),
+    onFailed: (message) => failures.push(message),
+  });
+  const begin = (call: Partial<TakenCall> = {}) =>
+    spans.begin({ name: 'call', traceparent: sampled, tracestate: undefined, isKnown: true, ...call });
+  const recorded = (count: number, call?: Partial<TakenCall>): number =>
+    Array.from({ length: count }, () => begin(call)).filter((span) => (span?.end(), span?.isRecording)).length;
+  return { begin, clock, collector, dropped, failures, recorded, spans };
+}
+
+describe('sampling', () => {
+  it('follows a caller with a credential, and leaves its headers alone if it records nothing', async () => {
+    const { begin, recorded } = await open({ samplePercent: 0 });
+    expect(recorded(10)).toBe(10);
+    expect(begin({ traceparent: unsampled })).toBeUndefined();
+    expect(begin({ isStream: true })).toBeUndefined();
+    expect(recorded(10, { traceparent: undefined })).toBe(0);
+  });
+
+  it('draws lots for strangers, and tells the next program the result', async () => {
+    const { begin, recorded } = await open({ samplePercent: 10 });
+    expect(recorded(2_000, { isKnown: false }) / 2_000).toBeCloseTo(0.1, 1);
+    const passed = begin({ isKnown: false, isStream: true })?.headers();
+    expect(passed).toEqual({ traceparent: expect.stringMatching(`^00-${traceId}-\\w{16}-00$`) });
+  });
+
+  it.each(['', 'x'.repeat(10_000), `00-${'0'.repeat(32)}-${'0'.repeat(16)}-01`, ['a', 'b']])(
+    'begins a new trace in place of a broken one',
+    async (traceparent) => {
+      const { begin } = await open();
+      expect(begin({ traceparent })?.traceId).toMatch(/^(?!0+$|a+$)[\da-f]{32}$/);
+    },
+  );
+
+  it('bounds the calls of a second, for strangers and for others', async () => {
+    const { clock, dropped, recorded } = await open({ callsPerSecondMax: 5 });
+    expect([recorded(20, { isKnown: false }), recorded(20)]).toEqual([5, 5]);
+    expect(dropped.rate).toBe(30);
+    clock.advance(1_000);
+    expect(recorded(20)).toBe(5);
+  });
+});
+
+describe('the export', () => {
+  it('sends what waits when it is closed, in batches', async () => {
+    const { collector, recorded, spans } = await open();
+    recorded(spanBounds.batchMax + 1);
+    await spans.close(10_000);
+    expect([collector.requests, collector.spans.length]).toEqual([2, spanBounds.batchMax + 1]);
+  });
+
+  it('keeps a bounded queue for a collector that hangs', async () => {
+    const { clock, collector, dropped, recorded } = await open();
+    collector.status = 0;
+    recorded(1);
+    clock.advance(spanBounds.gatherMs);
+    recorded(spanBounds.queuedMax + 7);
+    clock.advance(spanBounds.gatherMs);
+    await expect.poll(() => collector.requests).toBe(1);
+    expect(dropped).toEqual({ rate: 0, queue: 7, collector: 0 });
+  });
+
+  it('records nothing for a while after the collector has failed, and says so once', async () => {
+    const { clock, collector, dropped, failures, recorded } = await open();
+    collector.status = 400;
+    recorded(3);
+    clock.advance(spanBounds.gatherMs);
+    await expect.poll(() => failures).toEqual([expect.stringContaining('tracing.endpoint')]);
+    expect([recorded(10), dropped.collector]).toEqual([0, 13]);
+    collector.status = 200;
+    clock.advance(spanBounds.pauseMs);
+    recorded(2);
+    clock.advance(spanBounds.gatherMs);
+    await expect.poll(() => collector.spans).toHaveLength(2);
+  });
+});

@@ -1,0 +1,84 @@
+// What becomes of open connections when the authorities of a member are replaced.
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { connect, type TLSSocket } from 'node:tls';
+import { afterEach, expect, it } from 'vitest';
+import { clientUri, memberUri } from '../../../src/base/certificate-names.ts';
+import { type Issued, issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { TlsDoor } from '../../../src/transport/tls.ts';
+import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
+import { Member } from '../../kit/support/transport/member.ts';
+import { grpcTwin } from '../../kit/support/transport/twins.ts';
+
+const nowMs = Date.now();
+const old = await newAuthority('old', nowMs);
+const young = await newAuthority('new', nowMs);
+const both = [old.certificate, young.certificate];
+
+const issueTo = (authority: Issued, uri: string): Promise<Issued> =>
+  issue(authority, { name: 'test', uri, hosts: ['127.0.0.1'], nowMs });
+const filesOf = async (name: string): Promise<ReplacedFiles> => {
+  const own = await issueTo(old, memberUri(name));
+  return new ReplacedFiles({ ...own, memberAuthorities: [old.certificate], clientAuthorities: [old.certificate] });
+};
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+});
+
+/** Connects to a port for clients; resolves when the member has made the handshake. */
+async function portWith(files: ReplacedFiles): Promise<(own?: Issued) => Promise<TLSSocket>> {
+  const door = new TlsDoor({
+    source: files,
+    callers: 'clients',
+    protocol: 'h2',
+    onConnection: (socket) => socket.on('error', () => undefined).write('taken'),
+  });
+  const server = createServer((socket) => door.take(socket)).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  cleanups.push(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  return async (own) => {
+    const options = { host: '127.0.0.1', port, ca: both, ALPNProtocols: ['h2'] };
+    const socket = connect(own === undefined ? options : { ...options, cert: own.certificate, key: own.key });
+    socket.on('error', () => undefined);
+    cleanups.push(() => socket.destroy());
+    await once(socket, 'data');
+    return socket;
+  };
+}
+
+it('a withdrawn authority ends the connections of clients, and a further one only those it may help', async () => {
+  const files = await filesOf('a');
+  const open = await portWith(files);
+  const trusted = await open(await issueTo(old, clientUri('web')));
+  const early = await open(await issueTo(young, clientUri('early')));
+  files.replace(await issueTo(old, memberUri('a')));
+  const isEnded = once(early, 'close');
+  files.replace({ clientAuthorities: both });
+  await isEnded;
+  expect(trusted.closed).toBe(false);
+  const next = once(trusted, 'close');
+  files.replace({ clientAuthorities: [young.certificate] });
+  await next;
+});
+
+it('members connect again when an authority is withdrawn, except one with a certificate of it', async () => {
+  const files = { a: await filesOf('a'), b: await filesOf('b'), late: await filesOf('late') };
+  const twin = grpcTwin((name) => ({ source: files[name as keyof typeof files], allowsPlaintext: false }));
+  const [a, b, late] = [new Member(twin, 'a'), new Member(twin, 'b'), new Member(twin, 'late')];
+  const members = [a, b, late];
+  cleanups.push(() => Promise.all(members.map(({ transport }) => transport.stop(0))));
+  await Promise.all(members.map((member) => member.start()));
+  for (const member of members) member.join(members.filter((other) => other !== member));
+  await twin.until('all to connect', () => members.every(({ connected }) => connected.length === 2));
+  for (const each of Object.values(files)) each.replace({ memberAuthorities: both });
+  for (const name of ['a', 'b'] as const) files[name].replace(await issueTo(young, memberUri(name)));
+  await twin.pass(100);
+  expect([a.connected.length, b.connected.length]).toEqual([2, 2]);
+  for (const name of ['a', 'b'] as const) files[name].replace({ memberAuthorities: [young.certificate] });
+  await twin.until('a and b to connect again', () => a.connected.length > 2 && b.connected.length > 2);
+  await twin.until('the late one to be refused', () => a.reasons(late).length > 1 && b.reasons(late).length > 1);
+  expect([a.isConnected(late), b.isConnected(late), late.isConnected(a)]).toEqual([false, false, false]);
+});

@@ -1,0 +1,211 @@
+// A raw client with Envoy's proto files, against a real member.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { status } from '@grpc/grpc-js';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { InstanceInput } from '../../../src/client/types.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { xdsBounds } from '../../../src/xds/bounds.ts';
+import { type XdsAnswer, XdsClient } from '../../kit/doubles/xds-client.ts';
+
+let registry: TestRegistry;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: [registry.address] });
+});
+afterAll(async () => {
+  client.close();
+  await registry.stop();
+});
+
+const endpoints = 'ClusterLoadAssignment';
+
+async function register(service: string, port: number, more: Partial<InstanceInput> = {}): Promise<number> {
+  const main = { name: 'main', protocol: 'grpc', address: '10.0.0.1', port };
+  const instance = { service, id: `i${port}`, endpoints: [main], ...more };
+  return (await client.register({ instance, lifetime: { persistent: true } })).header.revision;
+}
+
+function open(isDelta = false): XdsClient {
+  const xds = new XdsClient(registry.address, { isDelta });
+  onTestFinished(() => xds.close());
+  return xds;
+}
+
+function portsOf(answer: XdsAnswer): number[] {
+  const all = answer.resources().flatMap((each) => each.endpoints ?? []);
+  return all.flatMap(({ lbEndpoints }) => lbEndpoints.map((each) => each.endpoint.address.socketAddress.portValue));
+}
+
+/** Nothing else comes before the answer to a first request of another type. Once for a stream. */
+async function expectSilence(xds: XdsClient): Promise<void> {
+  await sleep(150);
+  xds.send('Listener');
+  expect(await xds.next()).toMatchObject({ type: 'Listener', names: [] });
+}
+
+function envoy(settings: Readonly<Record<string, object>>): object {
+  return { userAgentName: 'envoy', metadata: { fields: { rollcall: { structValue: { fields: settings } } } } };
+}
+
+function listOf(...names: readonly string[]): object {
+  return { listValue: { values: names.map((stringValue) => ({ stringValue })) } };
+}
+
+describe('complete discovery', () => {
+  it('has listener, routes, cluster and endpoints for a name before anything is registered', async () => {
+    const xds = open();
+    xds.send('Listener', { resourceNames: ['shop/early', 'no such name'] });
+    expect((await xds.next()).names).toEqual(['shop/early']);
+    xds.send('RouteConfiguration', { resourceNames: ['shop/early'] });
+    const [routes] = (await xds.next()).resources();
+    expect(routes).toMatchObject({ virtualHosts: [{ routes: [{ route: { cluster: 'shop/early@grpc' } }] }] });
+    xds.send('Cluster', { resourceNames: ['shop/early@grpc'] });
+    const resourceNames = (await xds.next()).resources().map((each) => each.edsClusterConfig?.serviceName);
+    xds.send(endpoints, { resourceNames });
+    const none = await xds.next();
+    expect(portsOf(none)).toEqual([0]);
+    xds.send(endpoints, { resourceNames, responseNonce: none.nonce });
+    const revision = await register('early', 1, { namespace: 'shop' });
+    const one = await xds.next();
+    expect(portsOf(one)).toEqual([1]);
+    expect(one.version).toBe(`${(await client.status()).clusterId}/${revision}`);
+  });
+
+  it('ignores a request with a stale nonce, and answers the names of the next one', async () => {
+    const xds = open();
+    xds.send(endpoints, { resourceNames: ['stale-a'] });
+    const { nonce } = await xds.next();
+    xds.send(endpoints, { resourceNames: ['stale-a', 'stale-b'], responseNonce: 'earlier' });
+    await expectSilence(xds);
+    xds.send(endpoints, { resourceNames: ['stale-a', 'stale-c'], responseNonce: nonce });
+    expect((await xds.next()).names).toEqual(['stale-c']);
+  });
+
+  it('sends a resource again to a client that subscribes again, and nothing in between', async () => {
+    const xds = open();
+    xds.send(endpoints, { resourceNames: ['again'] });
+    const { nonce: responseNonce } = await xds.next();
+    xds.send(endpoints, { resourceNames: [], responseNonce });
+    await expect.poll(async () => (await client.listWatchers('again')).watchers).toEqual([]);
+    await register('again', 1);
+    await expectSilence(xds);
+    xds.send(endpoints, { resourceNames: ['again'], responseNonce });
+    expect(portsOf(await xds.next())).toEqual([1]);
+  });
+
+  it('does not repeat what was rejected, and counts only what was accepted for a drain', async () => {
+    const xds = open();
+    const revision = await register('rejected', 1);
+    const behind = async () => (await client.listWatchers('rejected', { behindRevision: revision })).watchers;
+    const resourceNames = ['rejected'];
+    xds.send(endpoints, { resourceNames });
+    xds.send(endpoints, { resourceNames, responseNonce: (await xds.next()).nonce, errorDetail: { message: 'no' } });
+    // A change that the client would not see.
+    await register('rejected', 1, { tags: ['blue'] });
+    await expectSilence(xds);
+    expect(await behind()).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
+    await register('rejected', 2);
+    xds.send(endpoints, { resourceNames, responseNonce: (await xds.next()).nonce });
+    await expect.poll(behind).toEqual([]);
+  });
+
+  it('gives a client that has not answered yet only the last state', async () => {
+    const xds = open();
+    xds.send(endpoints, { resourceNames: ['slow'] });
+    const { nonce } = await xds.next();
+    for (const port of [1, 2, 3]) await register('slow', port);
+    await expectSilence(xds);
+    xds.send(endpoints, { resourceNames: ['slow'], responseNonce: nonce });
+    expect(portsOf(await xds.next())).toEqual([1, 2, 3]);
+  });
+
+  it('resumes once it has the revision of the client, with clusters before endpoints before listeners', async () => {
+    const revision = await register('resumed', 1);
+    const versionInfo = `${(await client.status()).clusterId}/${revision + 2}`;
+    const xds = open();
+    for (const type of ['RouteConfiguration', 'Listener', endpoints, 'Cluster'] as const) {
+      xds.send(type, { resourceNames: ['resumed'], versionInfo });
+    }
+    await expect.poll(async () => (await client.listWatchers('resumed')).watchers).toHaveLength(1);
+    await register('resumed', 2);
+    await sleep(150);
+    await register('resumed', 3);
+    const answers = [await xds.next(), await xds.next(), await xds.next(), await xds.next()];
+    expect(answers.map(({ type }) => type)).toEqual(['Cluster', endpoints, 'Listener', 'RouteConfiguration']);
+    expect(answers.map(({ version }) => version)).toEqual(answers.map(() => versionInfo));
+  });
+
+  it('keeps all clusters in a response, and gives a changed one new endpoints', async () => {
+    const xds = open();
+    xds.send('Cluster', { node: envoy({ services: listOf('safe', 'SAFE:80', 'plain') }) });
+    const before = await xds.next();
+    expect(before.names).toEqual(['safe@grpc', 'safe@http', 'plain@grpc', 'plain@http']);
+    xds.send('Cluster', { responseNonce: before.nonce });
+    await client.setPolicy('safe', { tls: { trust: 'ca' } });
+    const after = (await xds.next()).resources();
+    expect(after.map((each) => each.transportSocket !== undefined)).toEqual([true, true, false, false]);
+    const formerNames = before.resources().map((each) => each.edsClusterConfig?.serviceName);
+    expect(after.map((each) => formerNames.includes(each.edsClusterConfig?.serviceName))).toEqual([
+      false,
+      false,
+      true,
+      true,
+    ]);
+  });
+});
+
+describe('incremental discovery', () => {
+  it('sends only what has changed, and says at once which names stand for nothing', async () => {
+    const xds = open(true);
+    xds.send(endpoints, { resourceNamesSubscribe: ['delta-a', 'delta-b', 'no name'] });
+    const first = await xds.next();
+    expect(first).toMatchObject({ names: ['delta-a', 'delta-b'], removed: ['no name'] });
+    xds.send(endpoints, { responseNonce: first.nonce });
+    await register('delta-b', 1);
+    const second = await xds.next();
+    expect(second).toMatchObject({ names: ['delta-b'], removed: [] });
+    xds.send(endpoints, { responseNonce: second.nonce, resourceNamesUnsubscribe: ['delta-b'] });
+    xds.send(endpoints, { resourceNamesSubscribe: ['delta-a'] });
+    const third = await xds.next();
+    expect(third.names).toEqual(['delta-a']);
+    xds.send(endpoints, { responseNonce: third.nonce });
+    await register('delta-b', 2);
+    await expectSilence(xds);
+  });
+
+  it('waits for the newest version that a client brings', async () => {
+    const revision = await register('delta-c', 1);
+    const version = `${(await client.status()).clusterId}/${revision + 1}`;
+    const xds = open(true);
+    xds.send(endpoints, { resourceNamesSubscribe: ['delta-c'], initialResourceVersions: { 'delta-c': version } });
+    await sleep(150);
+    await register('delta-c', 2);
+    expect((await xds.next()).version).toBe(version);
+  });
+});
+
+describe('a wrong request', () => {
+  const tooMany = Array.from({ length: xdsBounds.namesMax + 1 }, (_, i) => `s${i}`);
+  it.each([
+    [{ node: envoy({ service: listOf('web') }) }, 'node.metadata.rollcall: has "service"; write services'],
+    [{ node: envoy({ services: { stringValue: 'web' } }) }, 'services: must be a list'],
+    [{ node: envoy({ services: listOf('shop/web') }) }, 'has "shop/web"; write SERVICE or SERVICE.NAMESPACE.svc'],
+    [{ node: envoy({ services: listOf(...tooMany.slice(1_000)) }) }, 'has more than 1000 names'],
+    [{ node: envoy({ listen: { stringValue: 'localhost:80' } }) }, 'listen: is "localhost:80"; write an IP address'],
+    [{ resourceNames: tooMany }, 'has more than 2000 names'],
+    [{ resourceNames: ['s'.repeat(xdsBounds.nameBytesMax + 1)] }, 'more than 512 bytes'],
+  ])('ends its stream, and says why: %#', async (request, why) => {
+    const xds = open();
+    xds.send('Cluster', request);
+    expect(await xds.ended).toMatchObject({ code: status.INVALID_ARGUMENT, details: expect.stringContaining(why) });
+  });
+
+  it('is none with as many names as are allowed', async () => {
+    const xds = open();
+    xds.send('Cluster', { resourceNames: tooMany.slice(1) });
+    expect((await xds.next()).names).toHaveLength(xdsBounds.namesMax);
+  });
+});

@@ -1,0 +1,176 @@
+// What depends on time and rights, on a clock of the test.
+import { EventEmitter } from 'node:events';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { Access } from '../../../src/auth/access.ts';
+import { must } from '../../../src/base/assert.ts';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { grpcLimits } from '../../../src/grpc/limits.ts';
+import type { AppliedTurn } from '../../../src/replica/types.ts';
+import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { xdsBounds } from '../../../src/xds/bounds.ts';
+import { parseXdsRequest } from '../../../src/xds/messages.ts';
+import { parseNode } from '../../../src/xds/node.ts';
+import { XdsServer } from '../../../src/xds/xds-server.ts';
+import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
+import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
+import { loneCluster } from '../../kit/doubles/traffic-double.ts';
+import { answerOf, requestBytes, type XdsAnswer } from '../../kit/doubles/xds-client.ts';
+
+class Call extends EventEmitter {
+  readonly answers: XdsAnswer[] = [];
+  /** The text of the status with which it has ended. */
+  details: string | undefined;
+
+  constructor() {
+    super();
+    this.on('error', ({ details }: { details: string }) => (this.details = details));
+  }
+
+  getPeer = (): string => '127.0.0.1:9';
+  resume = (): void => undefined;
+  write = (bytes: Buffer): number => this.answers.push(answerOf(bytes));
+}
+
+function setUp() {
+  const replica = new ReplicaDouble();
+  const { clock, driver } = replica;
+  driver.raiseLevel(8);
+  const listeners: ((turn: AppliedTurn) => void)[] = [];
+  replica.onApplied = (listener) => (listeners.push(listener), () => undefined);
+  const nothing = (): void => undefined;
+  const access = new Access({
+    state: () => driver.state,
+    administrators: [],
+    wallMs: () => 1,
+    onRefused: nothing,
+    onChanged: nothing,
+  });
+  const disconnected: string[] = [];
+  const onFatal = (error: unknown): void => expect.fail(String(error));
+  const context = {
+    clock,
+    limits: grpcLimits,
+    observer: new RecordingObserver(),
+    onFatal,
+    disconnect: (origin: string) => disconnected.push(origin),
+  };
+  const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined }, context);
+  const [service] = server.services;
+  if (service?.permissions !== 'anybody') access.permit(service?.permissions ?? {});
+  const open = (resourceNames: readonly string[], versionInfo = ''): Call => {
+    const call = new Call();
+    (must(service, 'service').implementation['StreamAggregatedResources'] as unknown as (given: Call) => void)(call);
+    call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames, versionInfo }));
+    return call;
+  };
+  const applied = (): void => {
+    const turn = driver.takeTurn() as AppliedTurn;
+    for (const listener of listeners) listener(turn);
+    clock.advance(100);
+  };
+  return { applied, clock, disconnected, driver, open, replica };
+}
+
+it('a member that stays behind says nothing, and then sends the client to another one', () => {
+  const { clock, disconnected, open, replica } = setUp();
+  const call = open(['web'], `${replica.clusterId}/7`);
+  clock.advance(xdsBounds.silentMsMax - 1);
+  expect(call.details).toBeUndefined();
+  clock.advance(1_001);
+  expect(call).toMatchObject({ answers: [], details: expect.stringContaining('has applied revision 0, not yet 7') });
+  expect(disconnected).toEqual(['127.0.0.1:9']);
+});
+
+it('a member without a leader gives a new client what it has, but does not keep it', () => {
+  const { clock, open, replica } = setUp();
+  replica.stateAgeMs = xdsBounds.silentMsMax + 1;
+  const call = open(['web']);
+  expect(call.answers).toHaveLength(1);
+  clock.advance(xdsBounds.silentMsMax + 1_000);
+  expect(call.details).toContain('hears no leader');
+});
+
+it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
+  'a new cluster answers a client with %s after a minute',
+  (version) => {
+    const { clock, open } = setUp();
+    expect(open(['web']).answers).toHaveLength(1);
+    clock.advance(xdsBounds.newClusterMs - 2_000);
+    const call = open(['web'], version);
+    clock.advance(1_900);
+    expect(call.answers).toEqual([]);
+    clock.advance(200);
+    expect(call.answers).toHaveLength(1);
+  },
+);
+
+it('a member whose state may be wrong ends its streams', () => {
+  const { clock, open, replica } = setUp();
+  const call = open(['web']);
+  replica.refusal = new RollcallError('MEMBER_FENCED', 'it differs');
+  clock.advance(1_000);
+  expect(call.details).toContain('it differs');
+});
+
+it('a client hears only of the services that it may read, and of others once it may', () => {
+  const { applied, driver, open } = setUp();
+  const change = (command: AccessCommand): void => {
+    driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
+    applied();
+  };
+  const allow = (name: string): void => {
+    change({
+      kind: 'put-role',
+      name: 'r',
+      rules: [{ verbs: ['read'], kind: 'service', name }],
+      identities: ['anonymous'],
+    });
+  };
+  change({ kind: 'enforce', enforcement: 'on' });
+  expect(open(['web']).details).toContain('without a credential nobody may read');
+  allow('default/web');
+  const call = open(['web', 'db']);
+  call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames: ['web', 'db'], responseNonce: '1' }));
+  driver.register('db', 'a');
+  applied();
+  expect(call.answers.map(({ names }) => names)).toEqual([['web']]);
+  allow('default/db');
+  expect(call.answers.map(({ names }) => names)).toEqual([['web'], ['db']]);
+  call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames: ['web', 'db'], responseNonce: '2' }));
+  driver.register('web', 'a');
+  applied();
+  expect(call.answers).toHaveLength(2);
+});
+
+it('a member refuses streams beyond its limit, and takes new ones when others have ended', () => {
+  const { open } = setUp();
+  const [first] = Array.from({ length: xdsBounds.streamsMax }, () => open([]));
+  expect(open([]).details).toContain('10000 streams of xDS, the maximum');
+  first?.emit('error', { details: '' });
+  first?.emit('data', Buffer.of(0xff));
+  expect(first?.details).toContain('no message of xDS v3');
+  expect(open([]).details).toBeUndefined();
+});
+
+it('damaged requests raise only errors for the client', () => {
+  const rollcall = { structValue: { fields: { services: { listValue: { values: [{ stringValue: 'web' }] } } } } };
+  const node = { id: 'n', locality: { zone: 'a' }, metadata: { fields: { rollcall } } };
+  const whole = requestBytes('Cluster', {
+    node,
+    resourceNames: ['web'],
+    versionInfo: 'v',
+    errorDetail: { message: 'm' },
+  });
+  const changes = fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 4 });
+  const property = fc.property(changes, fc.nat(whole.length), fc.boolean(), (changed, length, isDelta) => {
+    const bytes = Buffer.from(whole);
+    for (const [at, value] of changed) bytes[at] = value;
+    try {
+      parseNode(parseXdsRequest(bytes.subarray(0, Math.max(length, 90)), isDelta).node);
+    } catch (error) {
+      expect(error).toBeInstanceOf(RollcallError);
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 5_000 });
+});

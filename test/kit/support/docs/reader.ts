@@ -1,0 +1,200 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { hostname, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { freePorts, freeRow } from '../../processes/free-ports.ts';
+import { launcher, waitFor } from '../../processes/process-cluster.ts';
+import { root } from '../../project/project.ts';
+import { expectGrpcurl } from './grpcurl.ts';
+import type { Step } from './page-blocks.ts';
+import { TerminalCommand } from './terminal.ts';
+
+const ports = /\b(?:74|80)\d\d\b/g;
+const devMember = '127.0.0.1:7400';
+const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
+/** Commands that go on until Ctrl-C. */
+const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
+/** What a member logs if other tests take the processors. */
+const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
+
+/**
+ * Does what a page says, in a directory of its own. Ports that are free stand for those of the page, which others may
+ * use on this machine.
+ */
+export class Reader {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
+  readonly #ports = new Map<string, string>();
+  readonly #commands: TerminalCommand[] = [];
+  #programs = 0;
+  #members = localMembers;
+  #membersAreNew = false;
+  /** What a page puts into the environment of all that follows. */
+  #variables = '';
+
+  /** @param program What the command `rollcall` is. */
+  static async of(page: string, program: string = launcher): Promise<Reader> {
+    const reader = new Reader();
+    const folder = 'cluster-configs/three-members';
+    const files = readdirSync(join(root, folder)).map((name) => join(folder, name));
+    const texts = files.map((file) => readFileSync(join(root, file), 'utf8'));
+    const named = [...new Set([devMember, page, ...texts].flatMap((text) => text.match(ports) ?? []))];
+    for (const [i, port] of (await freePorts(named.length)).entries()) reader.#ports.set(named[i] ?? '', `${port}`);
+    // `rollcall init` takes the two ports after that of the clients.
+    for (const [, client] of page.matchAll(/\w=127\.0\.0\.1:(\d+)/g)) {
+      const row = await freeRow(3);
+      for (const i of [0, 1, 2]) reader.#ports.set(`${Number(client) + i}`, `${row + i}`);
+    }
+    mkdirSync(join(reader.#directory, folder), { recursive: true });
+    for (const [i, file] of files.entries()) reader.write(file, texts[i] ?? '');
+    mkdirSync(join(reader.#directory, 'node_modules'));
+    mkdirSync(join(reader.#directory, '.bin'));
+    symlinkSync(program, join(reader.#directory, '.bin/rollcall'));
+    // As on a terminal: curl shows its progress if something else reads the output.
+    writeFileSync(join(reader.#directory, '.curlrc'), 'silent\nshow-error\n');
+    symlinkSync(root, join(reader.#directory, 'node_modules/rollcall'));
+    symlinkSync(join(root, 'node_modules/@grpc'), join(reader.#directory, 'node_modules/@grpc'));
+    return reader;
+  }
+
+  write(file: string, text: string): void {
+    writeFileSync(join(this.#directory, file), this.#real(text));
+  }
+
+  /** Types a command, and sees that it prints what the page shows. What goes on is left running. */
+  async type({ command, output }: Step): Promise<void> {
+    if (command.startsWith('grpcurl ')) {
+      await expectGrpcurl(this.#real(command));
+      return;
+    }
+    if (command.startsWith('set -a; ')) {
+      this.#variables = `${command}; `;
+      return;
+    }
+    const isMember = command.startsWith('rollcall serve ');
+    if (!isMember) await this.#membersServe();
+    const running = this.#start(command);
+    if (command === 'rollcall dev') await this.#findMember(running);
+    if (isMember) this.#membersAreNew = true;
+    else if (command.startsWith('rollcall gateway '))
+      await running.until('it to serve', () => running.output.includes('serves'));
+    else if (output !== undefined) await this.#compare(running, output);
+    if (!stays.test(command)) await expectSuccess(running);
+  }
+
+  /** Runs a program to its end. One that registers a port is found, and then asked to end. */
+  async run(program: string): Promise<void> {
+    const file = `program-${(this.#programs += 1)}.mjs`;
+    this.write(file, program);
+    const running = this.#start(`exec node ${file}`);
+    const [, port] = /\bport: (\d+)/.exec(program) ?? [];
+    if (port !== undefined) {
+      await running.until('a line', () => running.output.includes('\n'));
+      await this.type({
+        command: 'rollcall discover hello',
+        output: ['...', `... main=http://127.0.0.1:${port} ...`, '...'],
+      });
+      await running.interrupt('SIGTERM');
+    }
+    await expectSuccess(running);
+  }
+
+  /** What the compiler says of programs in TypeScript, with the types of the package. */
+  compile(programs: readonly string[]): string {
+    const files = programs.map((program, i) => {
+      this.write(`compiled-${i}.mts`, program);
+      return `compiled-${i}.mts`;
+    });
+    const options = ['--noEmit', '--strict', '--skipLibCheck', '--target', 'es2023', '--module', 'nodenext'];
+    const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
+    const tsc = [join(root, 'node_modules/typescript/bin/tsc'), ...options, ...types, ...files];
+    const run = spawnSync(process.execPath, tsc, { cwd: this.#directory, encoding: 'utf8' });
+    return `${run.stdout}${run.stderr}`;
+  }
+
+  /** Ends what still runs by Ctrl-C, the latest first: services before their members. */
+  async leave(): Promise<void> {
+    for (const command of this.#commands.reverse()) await command.end();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #start(line: string): TerminalCommand {
+    const command = this.#real(line)
+      .replace(/^rollcall dev$/, '$& --port 0')
+      .replace(/^rollcall (?!.*(?:[;|]|&&))/s, 'exec $&');
+    const PATH = `${join(this.#directory, '.bin')}:${process.env['PATH']}`;
+    const env = { ...process.env, PATH, ROLLCALL_SERVER: this.#real(this.#members), CURL_HOME: this.#directory };
+    // Pages leave out what Python's server prints, which it holds back while its output is no terminal.
+    const running = new TerminalCommand(this.#variables + command, this.#directory, { ...env, PYTHONUNBUFFERED: '' });
+    this.#commands.push(running);
+    return running;
+  }
+
+  async #compare(running: TerminalCommand, output: readonly string[]): Promise<void> {
+    const interruptedAt = output.indexOf('^C');
+    const before = patternOf(interruptedAt < 0 ? output : output.slice(0, interruptedAt));
+    await running.until(`${before}`, () => before.test(this.#shown(running.output)));
+    if (interruptedAt >= 0) await running.interrupt();
+    expectShown(
+      this.#shown(running.output),
+      output.filter((line) => line !== '^C'),
+    );
+  }
+
+  async #findMember(dev: TerminalCommand): Promise<void> {
+    const address = /clients \(gRPC\) +127\.0\.0\.1:(\d+)/;
+    await dev.until('where it serves', () => address.test(dev.output));
+    this.#ports.set('7400', address.exec(dev.output)?.[1] ?? '');
+    this.#members = devMember;
+  }
+
+  /** Members that were started one after the other have formed their cluster. */
+  async #membersServe(): Promise<void> {
+    if (!this.#membersAreNew) return;
+    await waitFor('the members to serve', 40_000, async () =>
+      (await this.#start('rollcall status').exitCode()) === 0 ? true : undefined,
+    );
+    this.#membersAreNew = false;
+  }
+
+  #real(text: string): string {
+    return text.replace(ports, (port) => this.#ports.get(port) ?? port);
+  }
+
+  #shown(output: string): string {
+    let text = output.replace(slownessWarnings, '').replaceAll(`${hostname()}-`, 'laptop-');
+    for (const [port, real] of this.#ports) text = text.replaceAll(real, port);
+    return comparable(text);
+  }
+}
+
+async function expectSuccess(running: TerminalCommand): Promise<void> {
+  expect({ exitCode: await running.exitCode(), output: running.output }).toMatchObject({ exitCode: 0 });
+}
+
+function expectShown(output: string, shown: readonly string[]): void {
+  expect(output).toMatch(patternOf(shown));
+}
+
+/** Without what differs from run to run: counters, ports, ages, free disk, versions, who leads, width of columns. */
+function comparable(text: string): string {
+  return (
+    text
+      .replace(/\b(incarnation|revision) \d+/g, '$1 N')
+      .replace(/\b\d{5}\b/g, 'PORT')
+      .replace(/\b[\d.]+ ?(?:ms|s|GiB)\b/g, '#')
+      .replace(/\b(?:leader|follower) +(\d+) +(?:-|#)/g, 'ROLE $1 #')
+      .replace(/\b[abc] leads/g, 'ID leads')
+      .replace(/ \d+\.\d+\.\d+(?:-dev)? /g, ' VERSION ')
+      // Advice names the program as it was started.
+      .replaceAll('npx rollcall ', 'rollcall ')
+      .replace(/ {2,}/g, ' ')
+      .trimEnd()
+  );
+}
+
+function patternOf(lines: readonly string[]): RegExp {
+  const parts = comparable(lines.join('\n')).split('\n');
+  const escaped = parts.map((line) => line.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('\\.\\.\\.', '[^]*'));
+  return new RegExp(`^${escaped.join('\n')}$`);
+}

@@ -1,0 +1,102 @@
+import type { FileRegistry } from '@bufbuild/protobuf';
+import { once } from 'node:events';
+import type { Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { RetryBudget } from '../../../../src/balance/retries.ts';
+import type { Clock } from '../../../../src/base/clock.ts';
+import { SeededRandom } from '../../../../src/base/random.ts';
+import { SystemClock } from '../../../../src/base/system-clock.ts';
+import { KnownCallers, RateLimit } from '../../../../src/gateway/known-callers.ts';
+import type { CertificateFiles } from '../../../../src/gateway/certificate-files.ts';
+import { openDoor } from '../../../../src/gateway/door.ts';
+import type { CallReport } from '../../../../src/gateway/call-record.ts';
+import { GatewayServer } from '../../../../src/gateway/gateway-server.ts';
+import { GrpcCalls } from '../../../../src/gateway/grpc-calls.ts';
+import { GrpcJson } from '../../../../src/gateway/grpc-json.ts';
+import { GrpcProxy } from '../../../../src/gateway/grpc-proxy.ts';
+import { createHttp2Server } from '../../../../src/gateway/http2-server.ts';
+import type { Network } from '../../../../src/health/targets.ts';
+import { PickedService } from '../../doubles/picked-service.ts';
+
+export interface TestGatewayOptions {
+  /** Of instances on this machine. */
+  readonly ports: readonly number[];
+  /** Default `http`. */
+  readonly protocol?: string;
+  readonly timeoutMs?: number | undefined;
+  readonly clock?: Clock;
+  /** For the time limits of calls over HTTP. */
+  readonly callClock?: Clock;
+  readonly certificate?: CertificateFiles;
+  /** Of the service. */
+  readonly callsPerSecond?: number;
+  readonly anonymous?: boolean;
+  readonly trustedProxies?: readonly Network[];
+  readonly allowedOrigins?: readonly string[];
+  /** What instances get as `Host`. */
+  readonly host?: string;
+  /** Of its gRPC messages. */
+  readonly types?: FileRegistry;
+}
+
+/** A gateway with all its protocols, in front of one service `greeter` without a registry. */
+export class TestGateway {
+  readonly greeter: PickedService;
+  readonly reports: CallReport[] = [];
+  readonly faults: unknown[] = [];
+  readonly server: Server;
+  readonly calls: GrpcCalls;
+  port = 0;
+
+  static async start(options: TestGatewayOptions): Promise<TestGateway> {
+    const gateway = new TestGateway(options);
+    gateway.server.listen(0, '127.0.0.1');
+    await once(gateway.server, 'listening');
+    gateway.port = (gateway.server.address() as AddressInfo).port;
+    return gateway;
+  }
+
+  private constructor(options: TestGatewayOptions) {
+    const { anonymous = true, callsPerSecond = Infinity, certificate, clock, ports } = options;
+    const { protocol = 'http', timeoutMs = 5_000 } = options;
+    const system = new SystemClock();
+    this.greeter = new PickedService(...ports);
+    this.greeter.endpoints = this.greeter.endpoints.map((each) => ({ ...each, protocol }));
+    const gate = new RateLimit(Infinity, system);
+    const budget = new RetryBudget();
+    const service = { name: 'greeter', resolver: this.greeter, budget, timeoutMs };
+    const pseudonym = 'gateway-1';
+    this.calls = new GrpcCalls(service, system);
+    const calls = new Map([['greeter', this.calls]]);
+    const json = new GrpcJson(calls, system, new Map(options.types === undefined ? [] : [['greeter', options.types]]));
+    const server = new GatewayServer({
+      services: new Map([
+        ['greeter', { ...service, gate: new RateLimit(callsPerSecond, system), host: options.host ?? '' }],
+      ]),
+      callers: new KnownCallers(
+        new Map([['secret', { name: 'shop', hasToken: true, gate }]]),
+        anonymous ? { name: '-', hasToken: false, gate } : undefined,
+      ),
+      answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
+      forwardJson: (call, answer) => json.forward(call, answer),
+      pseudonym,
+      isSecure: certificate !== undefined,
+      trustedProxies: options.trustedProxies ?? [],
+      allowedOrigins: options.allowedOrigins ?? [],
+      clock: options.callClock ?? system,
+      random: new SeededRandom(1),
+      onCall: (report) => this.reports.push(report),
+      onFault: (error) => this.faults.push(error),
+    });
+    const grpc = new GrpcProxy({ server, calls, pseudonym });
+    const http1 = (this.server = server.server);
+    const onGrpc = (...call: Parameters<GrpcProxy['answer']>): void => void grpc.answer(...call);
+    const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });
+    openDoor({ http1, http2, clock: clock ?? system, certificate });
+  }
+
+  stop(): void {
+    this.calls.close();
+    this.server.close().closeAllConnections();
+  }
+}

@@ -1,0 +1,39 @@
+import { memberUri } from '../../../../src/base/certificate-names.ts';
+import { issue, newAuthority } from '../../../../src/cli/serve/authority.ts';
+import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/transport/tls.ts';
+
+/** TLS for members of these names, all of one authority. */
+export async function tlsFor(names: readonly string[], allowsPlaintext = false): Promise<(name: string) => TlsOptions> {
+  const nowMs = Date.now();
+  const authority = await newAuthority('members', nowMs);
+  const materials = new Map<string, TlsMaterial>();
+  for (const name of names) {
+    const { certificate, key } = await issue(authority, { name, uri: memberUri(name), hosts: [], nowMs });
+    const memberAuthorities = [authority.certificate];
+    materials.set(name, { certificate, key, memberAuthorities, clientAuthorities: [] });
+  }
+  return (name) => {
+    const material = materials.get(name);
+    if (material === undefined) throw new Error(`no certificate for ${name}`);
+    return { source: { material, onChange: () => undefined }, allowsPlaintext };
+  };
+}
+
+/** The files of a member that a test replaces. */
+export class ReplacedFiles implements TlsSource {
+  material: TlsMaterial;
+  readonly #listeners: (() => void)[] = [];
+
+  constructor(material: TlsMaterial) {
+    this.material = material;
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  replace(change: Partial<TlsMaterial>): void {
+    this.material = { ...this.material, ...change };
+    for (const listener of this.#listeners) listener();
+  }
+}

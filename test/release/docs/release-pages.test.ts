@@ -1,0 +1,252 @@
+// Follows the pages that install the files of a release. It makes these files from a copy of the sources, and runs the
+// commands as root in a sandbox.
+import { execFile } from 'node:child_process';
+import { chmodSync, cpSync, renameSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { makeArchive, makeDebianPackage, makeImage } from '../../../scripts/release/archives.ts';
+import { must } from '../../../src/base/assert.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { downloadEnvironment } from '../../kit/project/downloads.ts';
+import { readText, repositoryPaths, root } from '../../kit/project/project.ts';
+import { startEngine } from './docker-engine.ts';
+import { addNode, hasKubernetes, needsKubernetes, startKubernetes } from './kubernetes-cluster.ts';
+import { blocksOf, blockStarting, commandsOf } from '../../kit/support/docs/page-blocks.ts';
+import { quoted, Sandbox } from './sandbox.ts';
+import { boot } from './systemd-machine.ts';
+import { isInstalled } from '../../kit/support/docs/terminal.ts';
+
+const members = ['a', 'b', 'c'];
+const patiently = { timeout: 60_000, interval: 300 };
+const well = /^The cluster is well: [abc] leads, all 3 members answer\n/;
+
+const isPossible = process.arch === 'x64' && isInstalled('apt') && Sandbox.isPossible();
+/** The tests run as root already. */
+const asRoot = (script: string): string => script.replaceAll('sudo ', '');
+
+// The pages name a release, while package.json has a version between two.
+const version = must(/rollcall-([\d.]+)-linux/.exec(readText('docs/install.md'))?.[1], 'a version in install.md');
+const release = new Scratch();
+/** Begins a script on the operator's own computer, which has the executable. */
+const computer = `PATH=${release.path}:$PATH\n`;
+let sandbox: Sandbox;
+
+beforeAll(async () => {
+  if (!isPossible) return;
+  const [executable, documents, sources] = [release.file('rollcall'), release.file('documents'), release.file('clone')];
+  for (const path of repositoryPaths()) cpSync(join(root, path), join(sources, path));
+  // This stands for `npm ci`.
+  symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
+  const build = /`(\S+)`, on Linux \| `npm ci && (.+)`/.exec(readText('docs/install.md'));
+  const [, made = '', command = ''] = must(build, 'the command that makes the file in install.md');
+  await promisify(execFile)('sh', ['-c', command], { cwd: sources, env: downloadEnvironment() });
+  renameSync(join(sources, made), executable);
+  cpSync(join(root, 'cluster-configs'), join(documents, 'cluster-configs'), { recursive: true });
+  chmodSync(release.path, 0o755);
+  const given = { version, executable, documents, homepage: 'https://code.example/rollcall' };
+  // The usual levels would take three times as long.
+  vi.stubEnv('GZIP', '-1');
+  vi.stubEnv('DPKG_DEB_COMPRESSOR_LEVEL', '1');
+  for (const make of [makeArchive, makeDebianPackage, makeImage]) {
+    make({ ...given, architecture: 'x64', out: release.path, work: release.path });
+  }
+  vi.unstubAllEnvs();
+}, 420_000);
+afterAll(() => release.remove());
+
+beforeEach(async (context) => {
+  if (!isPossible) context.skip('needs root on Debian for x64, unshare, ip, and overlayfs');
+  sandbox = await Sandbox.open();
+  return () => sandbox.close();
+});
+
+function expectSoon(script: string, pattern: RegExp, machine?: string): Promise<void> {
+  return vi.waitFor(async () => expect(await sandbox.outputOf(script, machine)).toMatch(pattern), patiently);
+}
+
+it('the README installs the archive, and its recipe makes nginx call what is registered', async (context) => {
+  if (!isInstalled('nginx')) context.skip('needs nginx');
+  const machine = await sandbox.addMachine('laptop');
+  await sandbox.outputOf(`cp ${release.path}/*-linux-x64.tar.gz ${machine}`);
+  await sandbox.outputOf(asRoot(blockStarting('README.md', 'tar -xzf')), machine);
+  expect(await sandbox.outputOf('command -v rollcall', machine)).toBe('/usr/local/bin/rollcall\n');
+
+  // nginx is also the two instances, which answer with their ports.
+  const config = `pid /run/nginx.pid; events {} http {
+    upstream hello { include /upstream.conf; }
+    server { listen 127.0.0.1:8000; location / { proxy_pass http://hello; } }
+    server { listen 127.0.0.1:8081; listen 127.0.0.1:8082; return 200 $server_port; }
+  }`;
+  await sandbox.outputOf(
+    `mkdir -p /etc/nginx /var/log/nginx /var/lib/nginx
+    printf %s ${quoted(config)} > /etc/nginx/nginx.conf
+    echo 'server 127.0.0.1:1;' > upstream.conf
+    printf %s ${quoted(blockStarting('README.md', '#!/bin/sh'))} > reload.sh
+    chmod +x reload.sh
+    nginx > nginx.log 2>&1 || { cat nginx.log; false; }`,
+    machine,
+  );
+  const member = sandbox.start('exec rollcall dev', machine);
+  await member.until('it to serve', () => member.output.includes('Press Ctrl-C'));
+  const [, watch = ''] = must(/`(rollcall watch [^`]+)`/.exec(readText('README.md')), 'a watch in README.md');
+  sandbox.start(watch, machine);
+  for (const port of [8_081, 8_082]) {
+    const register = `rollcall register hello --id one --persistent --endpoint main=http://127.0.0.1:${port}`;
+    await sandbox.outputOf(register, machine);
+    await expectSoon('curl --silent http://127.0.0.1:8000/', new RegExp(`^${port}$`), machine);
+  }
+});
+
+it('cluster.md installs the Debian package on three machines, whose members form a cluster', async (context) => {
+  if (!isInstalled('systemd-nspawn')) context.skip('needs systemd-nspawn');
+  const page = 'docs/operating/cluster.md';
+  const [install = '', ...configure] = commandsOf(blockStarting(page, 'sudo apt install'));
+  for (const other of ['docs/install.md', 'docs/operating/upgrades.md']) expect(readText(other)).toContain(install);
+  await sandbox.outputOf(computer + blockStarting(page, 'rollcall init'));
+
+  const follow = async (id: string, index: number) => {
+    const root = await sandbox.addMachine(id);
+    // apt would take seconds to read the lists of all packages.
+    await sandbox.outputOf(`
+      mount -t tmpfs none ${root}/var/lib/apt/lists
+      cp -r rollcall-cluster/${id} ${root}/a
+      cp ${release.path}/*.deb ${root}`);
+    const run = await boot(sandbox, root, id, `10.0.0.${index + 1}`);
+    await run(asRoot(install));
+    const state = 'systemctl is-enabled rollcall || true; systemctl is-active rollcall || true';
+    expect(await run(state)).toBe('disabled\ninactive\n');
+    await run(asRoot(configure.join('\n')));
+    expect(await run(state)).toBe('enabled\nactive\n');
+    return run;
+  };
+  const machines = await Promise.all(members.map(follow));
+  const status = computer + blockStarting(page, 'set -a; ');
+  await expectSoon(status, well);
+
+  // The unit lets a member write only its data, so a folder for backups needs the line of backup.md.
+  const run = must(machines[0], 'a machine');
+  const backup = /`systemctl edit rollcall`, and add `(\w+=(\S+))`/.exec(readText('docs/operating/backup.md'));
+  const [, line, folder] = must(backup, 'the line for systemd in backup.md');
+  const write = `nsenter --mount --target $(systemctl show --value --property MainPID rollcall) touch ${folder}/file`;
+  await expect(run(`install -d -o rollcall ${folder}; ${write}`)).rejects.toThrow('Read-only file system');
+  await run(`printf '[Service]\\n${line}\\n' > /override.conf
+    EDITOR='cp /override.conf' script --quiet --return --command 'systemctl edit rollcall' /dev/null
+    systemctl restart rollcall`);
+  await expectSoon(status, well);
+  await run(write);
+}, 240_000);
+
+const containersPage = 'docs/operating/containers.md';
+const hasDocker = ['dockerd', 'docker', 'docker-compose', 'iptables'].every(isInstalled);
+const needsDocker = 'needs dockerd, docker, docker-compose and iptables';
+
+it('containers.md runs members with Compose, whose health check tells whether each serves', async (context) => {
+  if (!hasDocker) context.skip(needsDocker);
+  await sandbox.outputOf('mkdir -p .docker/cli-plugins; ln -s "$(command -v docker-compose)" .docker/cli-plugins/');
+  const docker = await startEngine(sandbox, 'engine');
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
+  const [load = '', variables = ''] = commandsOf(blockStarting(containersPage, 'docker load'));
+  const shell = `${computer}${docker}${variables}\n`;
+  const compose = 'docker compose -f cluster-configs/compose.yaml';
+  await sandbox.outputOf(shell + load);
+
+  const [up = '', ...ask] = commandsOf(blockStarting(containersPage, 'docker compose'));
+  await sandbox.outputOf(shell + up);
+  await expectSoon(shell + ask.join('\n'), well);
+  await expectSoon(`${shell}${compose} ps --format '{{.Health}}'`, /^(?:healthy\n){3}$/);
+  await sandbox.outputOf(`${shell}rollcall config set kept yes`);
+
+  const [chown = '', upWithTls = '', ...askWithTls] = commandsOf(blockStarting(containersPage, 'sudo chown'));
+  await sandbox.outputOf(`${shell}${compose} down\n${blockStarting(containersPage, 'rollcall init')}${asRoot(chown)}`);
+  await sandbox.outputOf(shell + upWithTls);
+  const operator = `${shell}${askWithTls.slice(0, -1).join('\n')}\n`;
+  await expectSoon(shell + askWithTls.join('\n'), well);
+  expect(await sandbox.outputOf(`${operator}rollcall config get kept`)).toMatch(/^yes\n?$/);
+  await sandbox.outputOf(`${operator}rollcall role enforce on`);
+
+  // Docker would take three intervals to call a container unhealthy, so this runs the check itself.
+  const words = '{{join (slice .Config.Healthcheck.Test 1) " "}}';
+  const check = await sandbox.outputOf(`${shell}docker inspect --format '${words}' $(${compose} ps --quiet a)`);
+  const checkIn = (id: string) => sandbox.start(`${shell}${compose} exec -T ${id} ${check}`).exitCode();
+  await sandbox.outputOf(`${shell}${compose} stop a`);
+  await vi.waitFor(async () => expect([await checkIn('b'), await checkIn('c')]).toEqual([0, 0]), patiently);
+  await sandbox.outputOf(`${shell}${compose} stop b`);
+  // The exit codes for "no quorum" and "timeout".
+  expect([5, 7]).toContain(await checkIn('c'));
+  await sandbox.outputOf(`${shell}${compose} down --volumes`);
+  expect(await sandbox.outputOf(`${shell}docker volume ls --quiet`)).toBe('');
+}, 240_000);
+
+it('containers.md runs a member on each of three machines of a swarm', async (context) => {
+  if (!hasDocker) context.skip(needsDocker);
+  const help = await sandbox.outputOf('docker stack deploy --help');
+  if (!help.includes('--detach')) context.skip('needs the command docker, 26 or newer');
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs ${release.path}/*-image-* .`);
+  const load = blockStarting(containersPage, 'docker load');
+  // The addresses of cluster.md, on a bridge that exists only in the sandbox.
+  await sandbox.outputOf(`${computer}${blockStarting('docs/operating/cluster.md', 'rollcall init')}`);
+  const [manager = '', ...workers] = await Promise.all(
+    [1, 2, 3].map(async (number) => {
+      const docker = await startEngine(sandbox, `NODE-${number}`, `10.0.0.${number}`);
+      await sandbox.outputOf(docker + load);
+      return docker;
+    }),
+  );
+  // Its default networks would take the addresses of the machines.
+  await sandbox.outputOf(`${manager}docker swarm init --advertise-addr 10.0.0.1 --default-addr-pool 10.99.0.0/16`);
+  const token = await sandbox.outputOf(`${manager}docker swarm join-token --quiet worker`);
+  for (const worker of workers) await sandbox.outputOf(`${worker}docker swarm join 10.0.0.1 --token ${token}`);
+
+  await sandbox.outputOf(`${manager}${commandsOf(load)[1]}\n${blockStarting(containersPage, 'docker node update')}`);
+  await expectSoon(computer + blockStarting('docs/operating/cluster.md', 'set -a; '), well);
+  for (const [index, docker] of [manager, ...workers].entries()) {
+    const names = await sandbox.outputOf(`${docker}docker ps --format '{{.Names}}'`);
+    expect(names).toMatch(new RegExp(`^rollcall-${members[index]}_member\\S+\\n$`));
+  }
+}, 240_000);
+
+it('kubernetes.md runs a member on each of three nodes, and updates them one by one', async (context) => {
+  if (!hasKubernetes) context.skip(needsKubernetes);
+  const page = 'docs/operating/kubernetes.md';
+  await startKubernetes(sandbox);
+  const nodes = await Promise.all([1, 2, 3].map((number) => addNode(sandbox, number, [`${release.path}/*-image-*`])));
+  const useImage = (name: string): string => `sed -i 's|image: .*|image: ${name}|' cluster-configs/kubernetes.yaml\n`;
+  await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs .\n${useImage(`rollcall:${version}`)}`);
+
+  const makeSecrets = blockStarting(page, 'for name in');
+  await sandbox.outputOf(computer + blockStarting(page, 'rollcall init') + makeSecrets);
+  const [start = '', update = ''] = blocksOf(readText(page)).flatMap(({ text }) =>
+    text.startsWith('kubectl apply') ? [text] : [],
+  );
+  const started = await slowOutputOf(start);
+  expect(started).not.toContain('Warning');
+  expect(started).toMatch(/^The cluster is well: \S+ leads, all 3 members answer$/m);
+  const inPod = 'kubectl exec rollcall-b-0 -- rollcall';
+  await sandbox.outputOf(`${inPod} config set kept yes`);
+
+  await sandbox.outputOf(`${computer}rollcall certs renew\n${makeSecrets}`);
+  for (const id of members) {
+    await sandbox.outputOf(`kubectl get secret rollcall-${id} --output 'jsonpath={.data.member\\.crt}' |
+      base64 --decode | cmp - rollcall-cluster/rollcall-${id}-0/member.crt`);
+  }
+
+  const image = 'docker.io/library/rollcall';
+  for (const images of nodes) await sandbox.outputOf(`${images} tag ${image}:${version} ${image}:new`);
+  const imageAndRestarts = '{.spec.containers[0].image} {.status.containerStatuses[0].restartCount}';
+  const pods = `kubectl get pods --output 'jsonpath={range .items[*]}${imageAndRestarts},{end}'`;
+  // The loop stops at a pod that does not become ready, and `apply` has restarted no other.
+  const stopped = await slowOutputOf(useImage('127.0.0.1:1/absent') + update.replace('--timeout=10m', '--timeout=1s'));
+  expect(stopped).toContain('timed out waiting for the condition on pods/rollcall-a-0');
+  expect(await sandbox.outputOf(pods)).toMatch(new RegExp(`^\\S+/absent 0?,(?:rollcall:${version} 0,){2}$`));
+  await slowOutputOf(useImage('rollcall:new') + update);
+  expect(await sandbox.outputOf(pods)).toBe('rollcall:new 0,'.repeat(3));
+  expect(await sandbox.outputOf(`${inPod} config get kept`)).toMatch(/^yes\n?$/);
+}, 420_000);
+
+/** For a script that waits for pods. */
+async function slowOutputOf(script: string): Promise<string> {
+  const command = sandbox.start(script);
+  await command.until('its end', () => false, 150_000);
+  return command.outputAtEnd();
+}

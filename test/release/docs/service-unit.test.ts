@@ -1,0 +1,31 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readText } from '../../kit/project/project.ts';
+
+it('systemd accepts every line of cluster-configs/rollcall.service', (context) => {
+  if (spawnSync('systemd-analyze', ['--version']).status !== 0) context.skip('needs systemd-analyze, of systemd');
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-unit-'));
+  try {
+    const file = join(directory, 'rollcall.service');
+    const text = readText('cluster-configs/rollcall.service');
+    expect(text).toContain('ExecStart=rollcall ');
+    // It looks whether the program is there.
+    writeFileSync(file, text.replace('ExecStart=rollcall', `ExecStart=${process.execPath}`));
+    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
+    expect([status, stdout, stderr]).toEqual([0, '', '']);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+});
+
+it('the unit gives a member more processor time than other services get', () => {
+  // 100 is the weight of a service that names none. LimitNICE only helps against threads of the same service.
+  expect(readText('cluster-configs/rollcall.service')).toMatch(/^CPUWeight=1000$/m);
+});
+
+it('systemd goes on starting a member whose disk is full or whose port is in use', () => {
+  expect(readText('cluster-configs/rollcall.service')).toMatch(/^StartLimitIntervalSec=0$/m);
+});

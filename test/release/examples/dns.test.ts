@@ -1,0 +1,75 @@
+// dig and Node's resolver ask a real member, directly and through dnsmasq with the file of examples/mesh/dns.
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { Resolver } from 'node:dns/promises';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { runCommand } from '../../kit/processes/command.ts';
+import { freePorts } from '../../kit/processes/free-ports.ts';
+import { endsWithUs, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { root } from '../../kit/project/project.ts';
+import { stepMs } from './example-cluster.ts';
+
+async function dig(port: number, ...words: readonly string[]): Promise<string> {
+  return (await promisify(execFile)('dig', ['@127.0.0.1', '-p', `${port}`, ...words])).stdout;
+}
+
+async function fill(client: RollcallClient, count: number): Promise<void> {
+  const all = Array.from({ length: count }, (_, i) => {
+    const endpoints = [{ name: 'main', protocol: 'http', address: `10.0.${i >> 8}.${i & 0xff}`, port: 8_000 }];
+    return { service: `s${count}`, id: `i${i}`, endpoints };
+  });
+  for (let at = 0; at < count; at += 1_000) {
+    await client.batchRegister({ instances: all.slice(at, at + 1_000), lifetime: { persistent: true } });
+  }
+}
+
+it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', async (context) => {
+  if (['dig', 'dnsmasq'].some((tool) => spawnSync(tool, ['-v']).status !== 0)) context.skip('needs dig and dnsmasq');
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-dns-'));
+  const [dns = 0, forwarder = 0] = await freePorts(2);
+  const cluster = new ProcessCluster({ directory, members: [{ ...(await planMember('a')), dns }] });
+  const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: stepMs });
+  const file = join(directory, 'dnsmasq.conf');
+  writeFileSync(file, readFileSync(join(root, 'examples/mesh/dns/dnsmasq.conf'), 'utf8').replace('7453', `${dns}`));
+  const alone = ['--no-daemon', '--no-resolv', '--bind-interfaces', '--listen-address=127.0.0.1'];
+  const dnsmasq = spawn('dnsmasq', [...alone, `--port=${forwarder}`, `--conf-file=${file}`], { stdio: 'ignore' });
+  endsWithUs(dnsmasq);
+  onTestFinished(async () => {
+    dnsmasq.kill('SIGKILL');
+    client.close();
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  cluster.startAll();
+  for (const count of [1, 50, 5_000]) await fill(client, count);
+  await waitFor('dnsmasq', stepMs, () => dig(forwarder, 'consul', 'SOA').catch(() => undefined));
+
+  for (const port of [dns, forwarder]) {
+    const count = async (...words: readonly string[]) =>
+      new Set((await dig(port, '+short', ...words)).match(/.+/g)).size;
+    for (const way of ['+notcp', '+tcp']) {
+      expect(await dig(port, way, 's0.service.consul')).toContain('status: NXDOMAIN');
+      expect(await dig(port, way, '+short', 's1.service.consul', 'SRV')).toBe('1 100 8000 0a000000.addr.consul.\n');
+      expect([await count(way, 's50.service.consul'), await count(way, 's50.service.consul', 'SRV')]).toEqual([50, 50]);
+      expect(await count(way, 's5000.service.consul')).toBeGreaterThan(70);
+      expect(await count(way, 's5000.service.consul', 'SRV')).toBeGreaterThan(100);
+    }
+    const resolver = new Resolver();
+    resolver.setServers([`127.0.0.1:${port}`]);
+    expect(await resolver.resolve4('s1.service.consul')).toEqual(['10.0.0.0']);
+    await expect(resolver.resolve6('s1.service.consul')).rejects.toMatchObject({ code: 'ENODATA' });
+  }
+
+  // Once a drain has waited, no cache has the instance any more.
+  await dig(forwarder, 's1.service.consul');
+  await runCommand(['drain', 's1', '--all', '--wait', '30s', '--server', cluster.clientAddresses.join()], stepMs);
+  await waitFor(
+    'NXDOMAIN',
+    2_000,
+    async () => (await dig(forwarder, 's1.service.consul')).includes('NXDOMAIN') || undefined,
+  );
+});

@@ -1,0 +1,157 @@
+// The package as users have it: installed from the tarball or a git URL into a project of their own, with each version
+// of Node that it supports.
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { downloadEnvironment } from '../../kit/project/downloads.ts';
+import { root } from '../../kit/project/project.ts';
+
+const nodes = ['20.19.5', '22.23.3', '24.9.0'];
+
+const program = `
+  const client = new RollcallClient();
+  register(grpc, client);
+  const instance = { service: 'web', endpoints: [{ port: 8080 }], version: process.env['ABSENT'] };
+  const { id, leaseId } = await client.register({ instance, lifetime: { ttlMs: 60_000 } });
+  const { instances } = await client.discover({ service: 'web' });
+  const seen: string[] = [];
+  for await (const batch of client.watch({ service: 'web', once: true })) {
+    for (const event of batch.events) if (event.kind === 'put') seen.push(event.instance.id);
+  }
+  const wrong = await client.revokeLease({ leaseId: -1 }).catch((error: unknown) => error);
+  await client.revokeLease({ leaseId });
+  client.close();
+  const message = protobuf.parse('syntax = "proto3"; message M { uint64 n = 1; }').root.lookupType('M');
+  const large = message.decode(message.encode(message.fromObject({ n: '9007199254740993' })).finish());
+  const isClientError = wrong instanceof ClientError && wrong.reason === 'INVALID_FIELD';
+  const found = instances.map((each) => each.id);
+  console.log(JSON.stringify([[id], found, seen, isClientError, message.toObject(large, { longs: String })]));
+`;
+const expected = [['127.0.0.1:8080'], ['127.0.0.1:8080'], ['127.0.0.1:8080'], true, { n: '9007199254740993' }];
+
+const modules = `
+  import * as grpc from '@grpc/grpc-js';
+  import protobuf from 'protobufjs';
+  import { ClientError, type Instance, RollcallClient } from 'rollcall';
+  import { register } from 'rollcall/grpc';
+  const none: readonly Instance[] = [];
+  void none;
+  ${program}`;
+const commonJs = `
+  const grpc = require('@grpc/grpc-js');
+  const protobuf = require('protobufjs');
+  const { ClientError, RollcallClient } = require('rollcall');
+  const { register } = require('rollcall/grpc');
+  void (async () => { ${program.replaceAll(': string[]', '').replaceAll(': unknown', '')} })();`;
+const withRegistry = `
+  import { RollcallClient } from 'rollcall';
+  import { startRegistry } from 'rollcall/testkit';
+  const registry = await startRegistry();
+  const client = new RollcallClient({ servers: registry.address });
+  const instance = { service: 'web', endpoints: [{ port: 8080 }] };
+  const { id } = await client.register({ instance, lifetime: { ttlMs: 60_000 } });
+  console.log(JSON.stringify(id));
+  client.close();
+  await registry.stop();`;
+
+let folder: string;
+let tarball: string;
+let member: ChildProcess;
+let server: string;
+
+function run(file: string, args: readonly string[], cwd: string, env = downloadEnvironment()): string {
+  const { status, stdout, stderr } = spawnSync(file, args, { cwd, env, encoding: 'utf8' });
+  if (status !== 0) throw new Error(`${file} ${args.join(' ')}: ${stdout}${stderr}`);
+  return stdout;
+}
+
+/** An empty project with the package in it. */
+function project(name: string, source: string): string {
+  const path = join(folder, name);
+  mkdirSync(path);
+  writeFileSync(join(path, 'package.json'), '{ "private": true }');
+  run('npm', ['install', '--no-audit', '--no-fund', source, 'protobufjs@8.8.1'], path);
+  return path;
+}
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'rollcall-package-'));
+  for (const version of nodes) {
+    run('npm', ['install', '--no-audit', '--no-fund', '--prefix', join(folder, version), `node@${version}`], folder);
+  }
+  tarball = run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], root).trim();
+  const installed = project('tarball', join(folder, tarball));
+  const args = [
+    join(installed, 'node_modules/rollcall/dist/cli/launcher.cjs'),
+    '--output',
+    'json',
+    'dev',
+    '--port',
+    '0',
+  ];
+  member = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] });
+  const [said] = (await once(member.stdout ?? member, 'data')) as [Buffer];
+  server = (JSON.parse(String(said)) as { server: string }).server;
+}, 600_000);
+
+afterAll(async () => {
+  if (member?.kill('SIGTERM')) await once(member, 'exit');
+  rmSync(folder, { recursive: true, force: true });
+});
+
+function outputOf(path: string, file: string, version: string): unknown {
+  const node = join(folder, version, 'node_modules/node/bin/node');
+  return JSON.parse(run(node, [file], path, { ...process.env, ROLLCALL_SERVER: server }));
+}
+
+it('`npm install --global` gives the command, which reaches a member', () => {
+  const prefix = join(folder, 'global');
+  run('npm', ['install', '--global', `./${tarball}`], folder, { ...downloadEnvironment(), npm_config_prefix: prefix });
+  expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is well/);
+});
+
+describe.each(['tarball', 'git'])('the package from its %s', (source) => {
+  let path: string;
+  beforeAll(() => {
+    path = source === 'tarball' ? join(folder, source) : project(source, `git+file://${root}`);
+    writeFileSync(join(path, 'program.mts'), modules);
+    writeFileSync(join(path, 'program.cjs'), commonJs);
+    writeFileSync(join(path, 'with-registry.mts'), withRegistry);
+  }, 600_000);
+
+  it('has types that a strict compiler takes', () => {
+    const strict = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess'];
+    const options = [...strict, '--module', 'nodenext', '--target', 'es2023', '--types', 'node'];
+    const types = ['--typeRoots', join(root, 'node_modules/@types')];
+    const tsc = join(root, 'node_modules/typescript/bin/tsc');
+    expect(run(process.execPath, [tsc, ...options, ...types, 'program.mts', 'with-registry.mts'], path)).toBe('');
+  });
+
+  it.each(nodes)(
+    'registers, discovers and watches with Node %s, and leaves the settings of protobufjs alone',
+    (version) => {
+      expect(outputOf(path, 'program.mjs', version)).toEqual(expected);
+      expect(outputOf(path, 'program.cjs', version)).toEqual(expected);
+    },
+  );
+
+  it.each(nodes)('starts a registry for tests with Node %s', (version) => {
+    expect(outputOf(path, 'with-registry.mjs', version)).toBe('127.0.0.1:8080');
+  });
+
+  it('holds what users need, and no more', () => {
+    const installed = join(path, 'node_modules/rollcall');
+    const listed = run('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], installed);
+    const [{ files }] = JSON.parse(listed) as [{ files: { path: string }[] }];
+    const paths = files.map((file) => file.path);
+    const modules = ['dist/client/client.js', 'dist/client/watch.js'];
+    expect(paths).toEqual(expect.arrayContaining(['README.md', 'LICENSE', ...modules, 'dist/cli/launcher.cjs']));
+    expect(paths.filter((each) => /\.map$|tsbuildinfo|\.cache$|^dist\/(?:raft|replica)/.test(each))).toEqual([]);
+    expect(readFileSync(join(path, 'node_modules/rollcall/dist/third-party-licences.txt'), 'utf8')).toContain(
+      'protobufjs',
+    );
+  });
+});

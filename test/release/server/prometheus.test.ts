@@ -1,0 +1,49 @@
+// What docs/operating/metrics.md promises: Prometheus finds the instances by itself.
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { freePorts } from '../../kit/processes/free-ports.ts';
+import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { readText } from '../../kit/project/project.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'rollcall-prometheus-'));
+let prometheus: ChildProcess | undefined;
+
+afterAll(async () => {
+  if (prometheus?.kill('SIGKILL')) await once(prometheus, 'exit');
+  rmSync(directory, { recursive: true, force: true });
+});
+
+it('Prometheus scrapes the instances that are registered', async (context) => {
+  if (spawnSync('prometheus', ['--version']).status !== 0) context.skip('needs the command prometheus');
+  const { process: dev } = await startDev();
+  const { http, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { http: string; web: string };
+  const [address, port] = http.split(':');
+  const endpoints = [{ name: 'metrics', protocol: 'http', address, port: Number(port) }];
+  const headers = { 'content-type': 'application/json' };
+  const body = JSON.stringify({ instance: { service: 'web', id: 'web-1', endpoints }, persistent: true });
+  await fetch(`http://${web}/api/v1/registry/register`, { method: 'POST', headers, body });
+  const examples = readText('docs/operating/metrics.md').matchAll(/^```yaml\n(.*?)^```/gms);
+  const example = must(
+    [...examples].map(([, text = '']) => text).find((text) => text.includes('/sd/')),
+    'the example',
+  );
+  const file = join(directory, 'prometheus.yml');
+  writeFileSync(file, `global: { scrape_interval: 1s }\n${example.replace('127.0.0.1:7403', web)}`);
+  const [own] = await freePorts(1);
+  const args = [`--config.file=${file}`, `--storage.tsdb.path=${directory}`, `--web.listen-address=127.0.0.1:${own}`];
+  prometheus = spawn('prometheus', args, { stdio: 'ignore' });
+  const metric = await waitFor('a scrape', 60_000, async () => {
+    const response = await fetch(`http://127.0.0.1:${own}/api/v1/query?query=up==1`).catch(() => undefined);
+    if (response?.ok !== true) return undefined;
+    const { data } = (await response.json()) as { data: { result: { metric: object }[] } };
+    return data.result[0]?.metric;
+  });
+  expect(metric).toMatchObject({ instance: http, service: 'web' });
+  await dev.kill();
+});

@@ -1,0 +1,160 @@
+import { describe, expect, it } from 'vitest';
+import { ReplicatedAccessApi } from '../../../src/api/access-api.ts';
+import { Admission } from '../../../src/api/admission.ts';
+import { parseCreateToken, parseRevokeToken } from '../../../src/api/parse-access.ts';
+import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Access } from '../../../src/auth/access.ts';
+import { hashOfToken } from '../../../src/base/token-text.ts';
+import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import type { Replica } from '../../../src/replica/types.ts';
+import {
+  accessBounds,
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/state-machine/access-table.ts';
+import type { Command } from '../../../src/state-machine/types.ts';
+import { noSessions } from '../../kit/doubles/replica-double.ts';
+import { Driver } from '../../kit/support/state-machine/driver.ts';
+
+const caller = { actor: 'cert:op', origin: '127.0.0.1:9' };
+const hashOf = (number: number): string => number.toString(16).padStart(64, '0');
+
+/** A member that is only its state machine. */
+function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
+  const driver = new Driver();
+  driver.raiseLevel(level);
+  const change = (...commands: readonly AccessCommand[]): void => {
+    for (const each of commands) {
+      driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(each) });
+    }
+  };
+  /** `barrier`: what this member applies before a linearizable read. */
+  const member = { barrier: (): void => undefined };
+  const replica = {
+    state: driver.state,
+    execute: async (command: Command) => driver.applyAll([command]).results[0],
+    readBarrier: async () => member.barrier(),
+    status: () => ({ peers: [{ levels: { min: 1, max: driver.state.featureLevel } }] }),
+  } as unknown as Replica;
+  const nothing = (): void => undefined;
+  const options = { administrators: ['cert:op'], wallMs, onRefused: nothing, onChanged: nothing };
+  const access = new Access({ ...options, state: () => driver.state });
+  return { api: new ReplicatedAccessApi({ replica, access, wallMs }), access, replica, member, change };
+}
+
+describe('the limits of roles and tokens', () => {
+  it('let roles fit into one answer together', async () => {
+    const { api } = setUp();
+    const identities = Array.from({ length: 1_000 }, (_, i) => `cert:${String(i).padEnd(250, 'x')}`);
+    const put = (name: string): Promise<boolean> => api.putRole({ name, rules: [], identities }, caller);
+    for (let i = 0; i < 8; i++) expect(await put(`role-${i}`)).toBe(true);
+    await expect(put('one-more')).rejects.toThrow('bytes of all roles together, at most 2097152 are allowed');
+    // In the place of an equal one there is room.
+    expect(await put('role-0')).toBe(false);
+  });
+
+  it('are 1,000 roles', async () => {
+    const { api, change } = setUp();
+    const role = (i: number) => ({ name: `role-${i}`, rules: [], identities: [] });
+    for (let i = 1; i < 1_000; i++) change({ kind: 'put-role', ...role(i) });
+    expect(await api.putRole(role(1_000), caller)).toBe(true);
+    await expect(api.putRole(role(1_001), caller)).rejects.toThrow('one more than the 1000 roles');
+  });
+
+  it('are 10,000 tokens, and a repeated request is no further one', async () => {
+    let nowMs = 1;
+    const { api, change } = setUp({ level: 8, wallMs: () => nowMs });
+    const unused = { expiresMs: 0, createdMs: 1, createdBy: 'cert:op' };
+    for (let i = 1; i < 10_000; i++) change({ kind: 'put-token', name: `t-${i}`, hash: hashOf(i), ...unused });
+    const last = { name: 'last', ttlMs: 1_000, hash: hashOf(10_000), renew: false };
+    expect(await api.createToken(last, caller)).toBe(1_001);
+    nowMs = 500;
+    expect(await api.createToken(last, caller)).toBe(1_001);
+    const more = api.createToken({ ...last, name: 'more', hash: hashOf(10_001) }, caller);
+    await expect(more).rejects.toThrow('one more than the 10000 tokens');
+    const renewed = api.createToken({ ...last, hash: hashOf(10_001), renew: true }, caller);
+    await expect(renewed).rejects.toThrow('one more than the 10000 tokens');
+  });
+
+  it('are ten years for a token', () => {
+    const tenYearsMs = 3_650 * 86_400_000;
+    const request = (ttlMs: number): Uint8Array =>
+      rollcall.v1.CreateTokenRequest.encode({ name: 'ci', ttlMs, sha256: hashOf(1) }).finish();
+    expect(parseCreateToken(request(tenYearsMs)).ttlMs).toBe(tenYearsMs);
+    expect(() => parseCreateToken(request(tenYearsMs + 1))).toThrow('ttl_ms');
+  });
+});
+
+it('a cluster with members of an older version takes no roles', async () => {
+  const put = setUp({ level: 4 }).api.putRole({ name: 'web', rules: [], identities: [] }, caller);
+  await expect(put).rejects.toThrow('needs feature level 5, but the cluster is at 4; upgrade all members');
+});
+
+describe('a renewed token', () => {
+  const request = { name: 'ci', ttlMs: 1_000, renew: true } as const;
+
+  it('has the identity of the first one, and outlives it', async () => {
+    let nowMs = 1;
+    const { access, api } = setUp({ level: 8, wallMs: () => nowMs });
+    const [first, second] = ['rct_first', 'rct_second'] as const;
+    await api.createToken({ ...request, renew: false, hash: hashOfToken(first) }, caller);
+    nowMs = 500;
+    expect(await api.createToken({ ...request, hash: hashOfToken(second) }, caller)).toBe(1_500);
+    expect([first, second].map((each) => access.ofToken(each).actor)).toEqual(['token:ci', 'token:ci']);
+    nowMs = 1_001;
+    expect(() => access.ofToken(first)).toThrow('the token ci expired');
+    expect(access.ofToken(second).actor).toBe('token:ci');
+  });
+
+  it('is revoked with its name, or alone by its id', async () => {
+    const { api } = setUp({ level: 8 });
+    for (const i of [1, 2, 3])
+      await api.createToken({ ...request, renew: i > 1, hash: hashOf(i).replace(/^0/, `${i}`) }, caller);
+    const [, second] = await api.listTokens(caller);
+    const id = second?.id ?? '';
+    expect([await api.revokeToken({ id }, caller), await api.revokeToken({ id }, caller)]).toEqual([true, false]);
+    expect(await api.listTokens(caller)).toHaveLength(2);
+    expect(await api.revokeToken({ name: 'ci' }, caller)).toBe(true);
+    expect(await api.listTokens(caller)).toEqual([]);
+  });
+
+  it('is refused without a first one, beyond the tokens of a name, and in a cluster of an older version', async () => {
+    const { api } = setUp({ level: 8 });
+    const renew = (i: number): Promise<number> =>
+      api.createToken({ ...request, renew: i > 1, hash: hashOf(i) }, caller);
+    await expect(renew(2)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
+    for (let i = 1; i <= accessBounds.tokensOfNameMax; i++) await renew(i);
+    await expect(renew(99)).rejects.toThrow('has 10 valid tokens, the most');
+    const older = setUp({ level: 7 }).api;
+    await older.createToken({ ...request, renew: false, hash: hashOf(1) }, caller);
+    const refused = older.createToken({ ...request, hash: hashOf(2) }, caller);
+    await expect(refused).rejects.toThrow('needs feature level 8, but the cluster is at 7');
+  });
+
+  it('is not revoked by a request with both a name and an id', () => {
+    const parse = (fields: rollcall.v1.RevokeTokenRequest.$Properties) =>
+      parseRevokeToken(rollcall.v1.RevokeTokenRequest.encode(fields).finish());
+    expect(parse({ id: '0123456789ab' })).toEqual({ id: '0123456789ab' });
+    expect(() => parse({ id: '0123456789ab', name: 'ci' })).toThrow('must be alone');
+    for (const id of ['0123456789a', '0123456789abc', '0123456789aB']) expect(() => parse({ id })).toThrow('id: is');
+    expect(() => parse({})).toThrow('name: is required');
+  });
+});
+
+it('a linearizable read follows the rules of the state that it shows', async () => {
+  const { access, change, member, replica } = setUp();
+  const admission = new Admission({ callsMax: 10 });
+  const registry = new ReplicatedRegistryApi({ replica, access, admission, sessions: noSessions, hub: {} as never });
+  const query = { namespace: 'shop', service: 'web', consistency: 'linearizable', matcher: matchAll } as const;
+  const discover = () =>
+    registry.discover({ ...query, minRevision: 0, pageSize: 0, pageToken: '' }, { ...caller, actor: 'cert:web' });
+  change({ kind: 'enforce', enforcement: 'on' });
+  const rule = { verbs: ['read'], kind: 'service', name: 'shop/web' } as const;
+  // This member hears of either change only now.
+  member.barrier = () => change({ kind: 'put-role', name: 'web', rules: [rule], identities: ['cert:web'] });
+  expect((await discover()).known).toBe(false);
+  member.barrier = () => change({ kind: 'delete-role', name: 'web' });
+  await expect(discover()).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+});

@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest';
+import { readChanges } from '../../../src/api/changes-page.ts';
+import { renderListChanges } from '../../../src/grpc/render-registry.ts';
+import type { ChangeEvent } from '../../../src/state-machine/types.ts';
+import { RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
+
+/** What gRPC clients accept by default. */
+const clientBytesMax = 4 * 1024 * 1024;
+const anything = { id: '', consistency: 'linearizable', minRevision: 0, pageSize: 0 } as const;
+const query = { namespace: 'default', service: 'web', ...anything };
+const header = {
+  revision: Number.MAX_SAFE_INTEGER,
+  member: 'm'.repeat(140),
+  clusterId: 'c'.repeat(32),
+  consistency: 'stale',
+  ageMs: Number.MAX_SAFE_INTEGER,
+} as const;
+
+/** Registers `count` instances of about so many bytes at one revision. */
+function registerTogether(driver: RegistryDriver, name: string, count: number, bytes: number): void {
+  const items = Array.from({ length: count }, (_, i) => {
+    const named = { namespace: 'default', service: 'web', id: `${name}-${i}` };
+    return { name: named, spec: specOf(named, 'x'.repeat(bytes)), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
+  });
+  driver.apply({ kind: 'batch-register', lifetime: { kind: 'persistent' }, items });
+}
+
+/** All pages, for a client that hands `next_before_revision` back. */
+function pagesOf({ state }: RegistryDriver, id = ''): string[][] {
+  const pages: string[][] = [];
+  for (let beforeRevision = 0; ; ) {
+    const page = readChanges(state, { ...query, id, beforeRevision });
+    expect(renderListChanges({ header, ...page }).length).toBeLessThanOrEqual(clientBytesMax);
+    pages.push(idsOf(page.changes));
+    if (page.nextBeforeRevision === 0) return pages;
+    beforeRevision = page.nextBeforeRevision;
+    expect(pages.length).toBeLessThan(20);
+  }
+}
+
+const idsOf = (changes: readonly ChangeEvent[]): string[] => changes.map(({ name }) => name.id);
+/** The latest first. */
+const ids = (name: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${name}-${count - 1 - i}`);
+
+describe('a page of changes', () => {
+  it('ends within a revision that is larger than a page, and the next one continues there', () => {
+    const driver = new RegistryDriver();
+    driver.raiseLevel(7);
+    registerTogether(driver, 'old', 2, 10);
+    registerTogether(driver, 'large', 250, 60_000);
+    registerTogether(driver, 'new', 2, 10);
+    const pages = pagesOf(driver);
+    expect(pages.length).toBeGreaterThan(3);
+    expect(pages.flat()).toEqual([...ids('new', 2), ...ids('large', 250), ...ids('old', 2)]);
+    expect(pagesOf(driver, 'large-7')).toEqual([['large-7']]);
+  });
+
+  it('has whole revisions if they fit', () => {
+    const driver = new RegistryDriver();
+    registerTogether(driver, 'old', 60, 50_000);
+    registerTogether(driver, 'new', 30, 50_000);
+    expect(pagesOf(driver)).toEqual([ids('new', 30), ids('old', 60)]);
+  });
+
+  it('begins before a revision that a user names', () => {
+    const driver = new RegistryDriver();
+    for (const id of ['a', 'b', 'c']) driver.register('web', id);
+    const before = (beforeRevision: number): string[] =>
+      idsOf(readChanges(driver.state, { ...query, beforeRevision }).changes);
+    expect([1, 2, 4, 2 ** 52, Number.MAX_SAFE_INTEGER].map(before)).toEqual([
+      [],
+      ['a'],
+      ['c', 'b', 'a'],
+      ['c', 'b', 'a'],
+      ['c', 'b', 'a'],
+    ]);
+  });
+});

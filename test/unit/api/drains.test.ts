@@ -1,0 +1,172 @@
+import { describe, expect, it } from 'vitest';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import { parseDrain, parseExplain, parseResolve, parseUndrain } from '../../../src/api/parse-traffic.ts';
+import type { DrainAnswer, UndrainAnswer } from '../../../src/api/traffic-types.ts';
+import { Access, type AccessChange } from '../../../src/auth/access.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { drainTableName, encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
+import { accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
+
+const { v1 } = rollcall;
+
+function drain(double: TrafficDouble, wish: rollcall.v1.DrainRequest.$Properties): Promise<DrainAnswer> {
+  return double.api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', ...wish }).finish()), caller);
+}
+
+function undrain(double: TrafficDouble, wish: rollcall.v1.UndrainRequest.$Properties): Promise<UndrainAnswer> {
+  return double.api.undrain(parseUndrain(v1.UndrainRequest.encode({ service: 'web', ...wish }).finish()), caller);
+}
+
+async function callable(double: TrafficDouble): Promise<string[]> {
+  const request = parseResolve(v1.ResolveRequest.encode({ service: 'web' }).finish());
+  const { endpoints } = await double.api.resolve(request, caller);
+  return endpoints.map(({ id }) => id).toSorted();
+}
+
+function filled(options: ConstructorParameters<typeof TrafficDouble>[0] = {}): TrafficDouble {
+  const double = new TrafficDouble(options);
+  double.register('a', { version: '1', locality: { zone: 'z1' } });
+  double.register('b', { version: '1', locality: { zone: 'z2' } });
+  double.register('c', { version: '2', locality: { zone: 'z2' } });
+  return double;
+}
+
+describe('a drain', () => {
+  it.each([
+    [{ id: 'a' }, 1, ['b', 'c']],
+    [{ version: '1' }, 2, ['c']],
+    [{ zone: 'z2' }, 2, ['a']],
+    [{ all: true }, 3, []],
+    [{ id: 'gone' }, 0, ['a', 'b', 'c']],
+  ])('of %j takes out %i instances until it ends', async (selector, instances, left) => {
+    const double = filled();
+    const answer = await drain(double, { selector, reason: 'disk' });
+    expect(answer).toMatchObject({ instances, header: { revision: double.replica.driver.revision } });
+    expect(await callable(double)).toEqual(left);
+    expect(await undrain(double, { selector })).toMatchObject({ existed: true });
+    expect(await callable(double)).toEqual(['a', 'b', 'c']);
+    expect(await undrain(double, { selector })).toMatchObject({ existed: false });
+  });
+
+  it('never makes an answer degraded: nothing is returned that an operator took out', async () => {
+    const double = filled();
+    double.judge('a', 2);
+    await drain(double, { selector: { all: true } });
+    const request = parseResolve(v1.ResolveRequest.encode({ service: 'web' }).finish());
+    expect(await double.api.resolve(request, caller)).toMatchObject({ endpoints: [], degraded: false, registered: 3 });
+  });
+
+  it('covers instances that register while it lasts, and is explained with who and why', async () => {
+    const double = filled();
+    await drain(double, { selector: { version: '2' }, reason: 'bad build', ttlMs: 60_000 });
+    double.register('d', { version: '2' });
+    expect(await callable(double)).toEqual(['a', 'b']);
+    const request = parseExplain(v1.ExplainRequest.encode({ service: 'web', id: 'd' }).finish());
+    const { drains, instances } = await double.api.explain(request, caller);
+    expect(drains).toMatchObject([
+      { selector: { kind: 'version', value: '2' }, reason: 'bad build', identity: 'cert:op' },
+    ]);
+    expect(drains[0]?.expiresMs).toBe((drains[0]?.timeMs ?? 0) + 60_000);
+    expect(v1.InstanceView.decode(instances[0]?.view ?? new Uint8Array())).toMatchObject({
+      condition: { drain: { selector: { version: '2' }, reason: 'bad build' } },
+    });
+  });
+
+  it('changes nothing when it is repeated, so watchers have nothing to acknowledge', async () => {
+    const double = filled({ level: 8 });
+    const wish = { selector: { all: true }, reason: 'disk' };
+    await drain(double, wish);
+    double.replica.driver.register('db', 'a');
+    const { revision } = double.replica.driver;
+    expect(await drain(double, wish)).toMatchObject({ header: { revision }, instances: 3 });
+    expect(double.replica.driver.revision).toBe(revision);
+    expect(await drain(double, { ...wish, reason: 'power' })).toMatchObject({ header: { revision: revision + 2 } });
+    expect(await drain(double, { ...wish, ttlMs: 60_000 })).toMatchObject({ header: { revision: revision + 4 } });
+  });
+
+  it('is put anew when it is repeated below feature level 8, as older members do', async () => {
+    const double = filled({ level: 7 });
+    await drain(double, { selector: { all: true } });
+    const { revision } = double.replica.driver;
+    await drain(double, { selector: { all: true } });
+    expect(double.replica.driver.revision).toBeGreaterThan(revision);
+  });
+
+  it('is completed by a repeated call if an attempt ended before all instances were marked', async () => {
+    const double = filled();
+    const selector = { kind: 'zone', value: 'z2' } as const;
+    const service = { namespace: 'default', service: 'web' };
+    const put = { kind: 'put', ...service, selector, reason: '', identity: '', ttlMs: 0 } as const;
+    const table = { kind: 'change-table', table: drainTableName } as const;
+    double.replica.driver.apply({ ...table, command: encodeDrainCommand(put) });
+    expect(await callable(double)).toEqual(['a', 'b', 'c']);
+    await drain(double, { selector: { zone: 'z2' } });
+    expect(await callable(double)).toEqual(['a']);
+    const remove = { kind: 'remove', ...service, selector } as const;
+    double.replica.driver.apply({ ...table, command: encodeDrainCommand(remove) });
+    expect(await undrain(double, { selector: { zone: 'z2' } })).toMatchObject({ existed: false });
+    expect(await callable(double)).toEqual(['a', 'b', 'c']);
+  });
+
+  it('is refused beyond drainsMax of a cluster, except in the place of an equal one', async () => {
+    const double = filled();
+    const nth = (i: number) => drain(double, { selector: { id: `i${i}` } });
+    for (let i = 1; i < apiBounds.drainsMax; i++) {
+      const selector = { kind: 'id', value: `i${i}` } as const;
+      const drained = {
+        kind: 'put',
+        namespace: 'shop',
+        service: 's',
+        selector,
+        reason: '',
+        identity: '',
+        ttlMs: 0,
+      } as const;
+      double.replica.driver.apply({
+        kind: 'change-table',
+        table: drainTableName,
+        command: encodeDrainCommand(drained),
+      });
+    }
+    await nth(0);
+    await expect(nth(apiBounds.drainsMax)).rejects.toThrow('selector: would be one more than the 1000 drains');
+    await nth(0);
+    await undrain(double, { selector: { id: 'i0' } });
+    await nth(apiBounds.drainsMax);
+  });
+
+  it('needs feature level 6', async () => {
+    const refused = drain(new TrafficDouble({ level: 5 }), { selector: { all: true } });
+    await expect(refused).rejects.toThrow('selector: needs feature level 6');
+  });
+
+  it('needs the right to operate the service, and leaves a line for the audit log', async () => {
+    const changes: AccessChange[] = [];
+    const double: TrafficDouble = new TrafficDouble({
+      access: new Access({
+        state: () => double.replica.state,
+        administrators: [],
+        wallMs: () => 1,
+        onRefused: () => undefined,
+        onChanged: (change) => changes.push(change),
+      }),
+    });
+    const change = (command: Parameters<typeof encodeAccessCommand>[0]): void => {
+      const body = { kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) } as const;
+      double.replica.driver.apply(body);
+    };
+    change({ kind: 'enforce', enforcement: 'on' });
+    const role = (verb: 'read' | 'operate'): void => {
+      const rules = [{ verbs: [verb], kind: 'service', name: 'default/web' }] as const;
+      change({ kind: 'put-role', name: 'op', rules, identities: ['cert:op'] });
+    };
+    role('read');
+    await expect(drain(double, { selector: { all: true } })).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+    role('operate');
+    const { header } = await drain(double, { selector: { version: '2' }, reason: 'bad build' });
+    await expect(callable(double)).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+    const line = { method: 'Drain', actor: 'cert:op', target: 'default/web (version 2)', reason: 'bad build' };
+    expect(changes).toMatchObject([{ ...line, revision: header.revision }]);
+  });
+});

@@ -1,0 +1,151 @@
+import { describe, expect, it } from 'vitest';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import { parseListPolicies, parseSetPolicy } from '../../../src/api/parse-policies.ts';
+import { parseResolve } from '../../../src/api/parse-traffic.ts';
+import { countOverdueRoutes } from '../../../src/api/policies.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { renderListPolicies } from '../../../src/grpc/render-traffic.ts';
+import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
+
+const { v1 } = rollcall;
+type Shares = Readonly<Record<string, number>>;
+
+async function set(double: TrafficDouble, wish: rollcall.v1.SetPolicyRequest.$Properties) {
+  return double.api.setPolicy(parseSetPolicy(v1.SetPolicyRequest.encode({ service: 'web', ...wish }).finish()), caller);
+}
+
+function route(double: TrafficDouble, shares: Shares, service = 'web') {
+  return set(double, {
+    service,
+    route: { shares: Object.entries(shares).map(([version, percent]) => ({ version, percent })) },
+  });
+}
+
+function list(double: TrafficDouble, wish: rollcall.v1.ListPoliciesRequest.$Properties) {
+  return double.api.listPolicies(parseListPolicies(v1.ListPoliciesRequest.encode(wish).finish()), caller);
+}
+
+const resolve = (double: TrafficDouble, limit = 0) =>
+  double.api.resolve(parseResolve(v1.ResolveRequest.encode({ service: 'web', limit, zone: 'a' }).finish()), caller);
+
+/** In percent, rounded to fives: who comes first in the answers to a caller in zone a. */
+async function calls(double: TrafficDouble): Promise<Shares> {
+  const counts: Record<string, number> = {};
+  for (let i = 0; i < 4_000; i++) {
+    for (const { version } of (await resolve(double, 1)).endpoints) counts[version] = (counts[version] ?? 0) + 1;
+  }
+  return Object.fromEntries(Object.entries(counts).map(([version, count]) => [version, 5 * Math.round(count / 200)]));
+}
+
+function filled(): TrafficDouble {
+  const double = new TrafficDouble({ level: 8 });
+  double.register('old', { version: 'v1', locality: { zone: 'a' } });
+  double.register('new', { version: 'v2', locality: { zone: 'b' } });
+  return double;
+}
+
+describe('a route', () => {
+  it.each<[Shares, Shares]>([
+    [{ v2: 10 }, { v1: 90, v2: 10 }],
+    [{ v2: 0 }, { v1: 100 }],
+    [{ v2: 100 }, { v2: 100 }],
+    // The part of a version without an instance goes to the others.
+    [
+      { v2: 10, v3: 50 },
+      { v1: 80, v2: 20 },
+    ],
+    [
+      { v1: 0, v3: 100 },
+      { v1: 50, v2: 50 },
+    ],
+  ])('of %j gives %j, also from a zone without the version', async (shares, given) => {
+    const double = filled();
+    await route(double, shares);
+    expect(await calls(double)).toEqual(given);
+  });
+
+  it('covers instances that register later, and leaves no mark when it is removed', async () => {
+    const double = filled();
+    expect(await route(double, { v3: 20 })).toMatchObject({ existed: false });
+    double.register('newer', { version: 'v3' });
+    expect(await calls(double)).toEqual({ v1: 80, v3: 20 });
+    expect(await route(double, {})).toMatchObject({ existed: true });
+    expect(await route(double, {})).toMatchObject({ existed: false });
+    const { views } = double.replica.state.views('default', 'web', '', 9, 9_999);
+    expect(views.map((view) => v1.InstanceView.decode(view).route)).toEqual([null, null, null]);
+  });
+
+  it('does not let checks hand a service to its canary', async () => {
+    const double = filled();
+    await route(double, { v2: 10 });
+    double.judge('old', 1);
+    expect(await resolve(double)).toMatchObject({ degraded: true, callable: 1 });
+    expect(await calls(double)).toEqual({ v1: 90, v2: 10 });
+    await route(double, { v2: 50 });
+    expect(await resolve(double)).toMatchObject({ degraded: false, endpoints: [{ id: 'new' }] });
+  });
+
+  it('is overdue after its date, and stays in force', async () => {
+    const double = filled();
+    await route(double, { v2: 10 });
+    const timeMs = (await list(double, {})).policies[0]?.timeMs ?? 0;
+    const overdue = (ms: number): number => countOverdueRoutes(double.replica.state, timeMs + ms);
+    expect([overdue(apiBounds.routeReviewMsDefault), overdue(apiBounds.routeReviewMsDefault + 1)]).toEqual([0, 1]);
+  });
+
+  it.each<[rollcall.v1.SetPolicyRequest.$Properties, string]>([
+    [{}, 'policy'],
+    [{ route: { shares: [{ percent: 1 }] } }, 'route.shares[0].version'],
+    [{ route: { shares: [{ version: 'a', percent: 101 }] } }, 'route.shares[0].percent'],
+    [{ route: { shares: [{ version: 'a' }, { version: 'a' }] } }, 'route.shares[1].version'],
+    [
+      {
+        route: {
+          shares: [
+            { version: 'a', percent: 60 },
+            { version: 'b', percent: 41 },
+          ],
+        },
+      },
+      'route.shares',
+    ],
+    [{ route: { shares: Array.from({ length: 9 }, (_, i) => ({ version: `${i}` })) } }, 'route.shares'],
+    [{ tls: { certificate: 'own' } }, 'tls.trust'],
+    [{ tls: { trust: 'ca', names: [''] } }, 'tls.names[0]'],
+  ])('or secrets like %j are refused by %s', async (wish, field) => {
+    await expect(set(filled(), wish)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field });
+  });
+
+  it('needs a cluster of feature level 8', async () => {
+    await expect(route(new TrafficDouble({ level: 7 }), { v2: 1 })).rejects.toThrow('needs feature level 8');
+  });
+});
+
+it('the history has who ordered what, removals too, the latest first', async () => {
+  const double = filled();
+  for (let i = 0; i < apiBounds.policyHistoryMax; i++) await route(double, { v2: i });
+  await route(double, { v9: 1 }, 'other');
+  await set(double, { tls: { trust: 'ca' } });
+  await set(double, { tls: {}, reason: 'no more' });
+  const { policies } = await list(double, { service: 'web', history: true });
+  expect(policies).toHaveLength(apiBounds.policyHistoryMax);
+  expect(policies.slice(0, 3)).toMatchObject([
+    { policy: { trust: '' }, identity: 'cert:op', reason: 'no more' },
+    { policy: { trust: 'ca' } },
+    { policy: { shares: [{ version: 'v2', percent: 99 }] } },
+  ]);
+  expect((await list(double, {})).policies.map(({ service }) => service)).toEqual(['other', 'web']);
+});
+
+it('a cluster takes so many policies that the largest ones fit one answer', async () => {
+  const double = filled();
+  const shares = Array.from({ length: 8 }, (_, i) => ({
+    version: `${i}`.repeat(apiBounds.versionBytesMax),
+    percent: 1,
+  }));
+  const largest = { namespace: 'n'.repeat(128), reason: 'r'.repeat(256), route: { shares } };
+  for (let i = 0; i < apiBounds.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
+  await expect(route(double, { v2: 1 })).rejects.toThrow('one more than the 1000 policies');
+  expect(await set(double, { ...largest, service: '0'.padEnd(128, 's') })).toMatchObject({ existed: true });
+  expect(renderListPolicies(await list(double, {})).length).toBeLessThan(apiBounds.pageBytesMax);
+});

@@ -1,0 +1,52 @@
+import { expect, it } from 'vitest';
+import { apiBounds } from '../../../src/api/bounds.ts';
+import { refusal } from '../../../src/api/refusal.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { RollcallError } from '../../../src/base/errors.ts';
+import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { driverAt, refusalCases } from '../state-machine/refusal-cases.ts';
+
+/** What callers get for each of the cases in a cluster of this feature level. */
+function errorsAt(featureLevel: number): RollcallError[] {
+  return refusalCases.map(({ refused }) => {
+    const result = must(driverAt(featureLevel).applyAll([refused]).results[0], 'result');
+    if (result.kind !== 'refused') throw new Error(`${refused.body.kind} is not refused`);
+    return refusal(refused.body, result);
+  });
+}
+
+it('gives callers the same reasons, fields and times to wait at every feature level', () => {
+  const [older, newer] = [errorsAt(1), errorsAt(featureLevels['refusal-facts'])].map((errors) =>
+    errors.map(({ reason, code, field, retryAfterMs, facts }) => ({ reason, code, field, retryAfterMs, facts })),
+  );
+  expect(newer).toEqual(older);
+  const ofStream = ['UNKNOWN_SESSION', 'SESSION_TAKEN'];
+  const expected = refusalCases.map(({ reason, field }) => [reason, ofStream.includes(reason) ? undefined : field]);
+  expect(newer?.map(({ reason, field }) => [reason, field])).toEqual(expected);
+  expect(newer?.at(-1)?.retryAfterMs).toBe(apiBounds.overloadedRetryAfterMs);
+});
+
+it('passes a text on that was kept with the result', () => {
+  expect(errorsAt(1).map(({ message }) => message)).toEqual(refusalCases.map(({ text }) => text));
+});
+
+it('makes the text from the facts and the command otherwise', () => {
+  expect(errorsAt(featureLevels['refusal-facts']).map(({ message }) => message)).toEqual([
+    'default/web/new is not registered',
+    'default/web/a is registered as incarnation 1',
+    'default/web/c is registered as incarnation 3',
+    'default/web/e is being removed: its lease has ended',
+    'lease 99 does not exist or has ended',
+    'lease 2 belongs to a session: register through the stream of that session',
+    'lease 1 is still alive',
+    'lease 1 is still alive',
+    'lease 1 is still alive',
+    'session 99 does not exist or has ended',
+    'another stream has taken over session 2: attachment 1',
+    'write 2 has already been applied',
+    'must be 3: an earlier write is missing',
+    'the write with this sequence had 1 operations, this one has a different number',
+    'this request id was used for another request; use a new id for each request',
+    'too many requests with a request id within a minute; try again later',
+  ]);
+});

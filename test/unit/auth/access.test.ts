@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest';
+import { Access } from '../../../src/auth/access.ts';
+import { StreamUses } from '../../../src/auth/identity.ts';
+import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
+
+/** The state of a member, and who may do what by it. */
+function setUp(
+  level: number = 5,
+  isBehind: () => boolean = () => false,
+  isRemoved: (memberId: string) => boolean = () => false,
+) {
+  const driver = new Driver();
+  driver.raiseLevel(level);
+  const nothing = (): void => undefined;
+  const options = { administrators: [], isBehind, isRemoved, wallMs: () => 1, onRefused: nothing, onChanged: nothing };
+  const access = new Access({ ...options, state: () => driver.state });
+  const change = (command: AccessCommand): void => {
+    driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
+  };
+  return { access, change, driver };
+}
+
+describe.each(['off', 'trial'] as const)('while enforcement is %s', (enforcement) => {
+  it('a stream without the right to what it does may not outlive the switch', () => {
+    const { access, change } = setUp();
+    change({ kind: 'enforce', enforcement });
+    const caller = { actor: 'cert:web', uses: new StreamUses() };
+    access.check('Watch', caller, () => ['default/db']);
+    expect(access.endOf(caller)).toBeUndefined();
+    change({ kind: 'enforce', enforcement: 'on' });
+    expect(access.endOf(caller)?.reason).toBe('RIGHTS_CHANGED');
+  });
+
+  it('a write by a member that has not heard of the switch is refused when it is applied', () => {
+    const [behind, ahead] = [setUp(), setUp()];
+    for (const { change } of [behind, ahead]) change({ kind: 'enforce', enforcement });
+    ahead.change({ kind: 'enforce', enforcement: 'on' });
+    const allowedAt = behind.access.check('Register', { actor: 'cert:web' }, () => ['default/db']);
+    const guard = allowedAt === undefined ? {} : { allowedAt };
+    const { result } = ahead.driver.apply(register(nameOf('a', 'db')), guard);
+    expect(result).toMatchObject({ kind: 'refused', reason: 'RIGHTS_CHANGED' });
+  });
+});
+
+it('a stream that used the lease of another identity on trial may not outlive the switch', () => {
+  const { access, change, driver } = setUp();
+  const rules = [{ verbs: ['register'], kind: 'service', name: '*' }] as const;
+  change({ kind: 'put-role', name: 'all', rules, identities: ['cert:web'] });
+  change({ kind: 'enforce', enforcement: 'trial' });
+  const { result } = driver.apply({ kind: 'grant-lease', ttlMs: 1_000 }, { actor: 'cert:db' });
+  const caller = { actor: 'cert:web', uses: new StreamUses() };
+  access.check('Session', caller);
+  expect(access.owns('Session', caller, result.kind === 'lease-granted' ? result.leaseId : 0)).toBe(true);
+  change({ kind: 'enforce', enforcement: 'on' });
+  expect(access.endOf(caller)?.reason).toBe('RIGHTS_CHANGED');
+});
+
+it('a stream of a member may not outlive the removal of that member', () => {
+  const removed = new Set<string>();
+  const { access } = setUp(
+    5,
+    () => false,
+    (memberId) => removed.has(memberId),
+  );
+  const caller = { actor: 'member:c' };
+  expect(access.expiryOf(caller)).toBeUndefined();
+  removed.add('c');
+  expect(access.expiryOf(caller)?.reason).toBe('RIGHTS_CHANGED');
+  expect(access.expiryOf({ actor: 'cert:c' })).toBeUndefined();
+});
+
+it('a cluster with members of an older version gets no command that they cannot read', () => {
+  expect(setUp(4).access.check('Register', { actor: 'cert:web' }, () => ['default/db'])).toBeUndefined();
+});
+
+it('a member that has just started sends callers whose rights it does not know to another one', () => {
+  let isBehind = true;
+  const { access, change } = setUp(5, () => isBehind);
+  change({ kind: 'enforce', enforcement: 'on' });
+  const check = (): unknown => access.check('Register', { actor: 'cert:web' }, () => ['default/db']);
+  expect(check).toThrow(expect.objectContaining({ reason: 'NOT_SERVING' }));
+  expect(() => access.ofToken('rct_new')).toThrow(expect.objectContaining({ reason: 'NOT_SERVING' }));
+  isBehind = false;
+  expect(check).toThrow(expect.objectContaining({ reason: 'PERMISSION_DENIED' }));
+  expect(() => access.ofToken('rct_new')).toThrow(expect.objectContaining({ reason: 'UNAUTHENTICATED' }));
+});

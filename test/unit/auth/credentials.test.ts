@@ -1,0 +1,57 @@
+import { expect, it } from 'vitest';
+import { Access } from '../../../src/auth/access.ts';
+import { Credentials } from '../../../src/auth/credentials.ts';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { hashOfToken } from '../../../src/base/token-text.ts';
+import { accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { Driver } from '../../kit/support/state-machine/driver.ts';
+
+it('refuses an identity of more than 256 bytes, and says what to use instead', async () => {
+  const verify = async (subject: string) => ({ issuer: 'https://k', subject, expiresMs: 9e15 });
+  const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
+  const longest = 'x'.repeat(256 - 'jwt:https://k:'.length);
+  expect(await credentials.verify(longest)).toEqual({ actor: `jwt:https://k:${longest}`, expiresMs: 9e15 });
+  expect(await credentials.verify(`${longest}x`)).toMatchObject({
+    reason: 'UNAUTHENTICATED',
+    message: expect.stringMatching(/ more than 256 bytes together; use a certificate, or a token of `rollcall token/),
+  });
+});
+
+it('asks no issuer about a text that is a token of this cluster, and refuses none while it may lack some', async () => {
+  const driver = new Driver();
+  driver.raiseLevel(5);
+  const given = '8f0e3c5a-5d0b-4f2c-9a51-0c7f0d8be3a1';
+  const times = { expiresMs: 0, createdMs: 1, createdBy: 'cert:op' };
+  const command = encodeAccessCommand({ kind: 'put-token', name: 'web', hash: hashOfToken(given), ...times });
+  driver.apply({ kind: 'change-table', table: accessTableName, command });
+  let isBehind = false;
+  const nothing = (): void => undefined;
+  const access = new Access({
+    state: () => driver.state,
+    administrators: [],
+    isBehind: () => isBehind,
+    wallMs: () => 1,
+    onRefused: nothing,
+    onChanged: nothing,
+  });
+  const asked: string[] = [];
+  const verify = async (token: string) => {
+    asked.push(token);
+    if (token !== 'signed') throw new RollcallError('UNAUTHENTICATED', 'no signature');
+    return { issuer: 'https://k', subject: 'web', expiresMs: 9e15 };
+  };
+  const actorOf = async (token: string, jwt?: { readonly verify: typeof verify }): Promise<unknown> => {
+    const credentials = new Credentials({ access, connections: undefined, jwt });
+    const { actor, problem } = credentials.identityOf('', token, await credentials.verify(token));
+    return problem?.reason ?? actor;
+  };
+  for (const jwt of [undefined, { verify }]) {
+    expect(await actorOf(given, jwt)).toBe('token:web');
+    expect(await actorOf('other', jwt)).toBe('UNAUTHENTICATED');
+    isBehind = true;
+    expect(await actorOf('other', jwt)).toBe('NOT_SERVING');
+    isBehind = false;
+  }
+  expect(await actorOf('signed', { verify })).toBe('jwt:https://k:web');
+  expect(asked).toEqual(['other', 'other', 'signed']);
+});

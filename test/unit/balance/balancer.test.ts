@@ -1,0 +1,219 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  Balancer,
+  balancerBounds,
+  type BalancerOptions,
+  policies,
+  type Target,
+} from '../../../src/balance/balancer.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+
+const far = { weight: 100, zone: 'b' };
+const near = { weight: 100, zone: 'a' };
+
+function rollOf(seed: number): () => number {
+  const random = new SeededRandom(seed);
+  return () => random.below('roll', 2 ** 32) / 2 ** 32;
+}
+
+function balancer(options: Partial<BalancerOptions> = {}): Balancer<Target> {
+  return new Balancer<Target>({ policy: 'weighted-round-robin', zone: '', slowStartMs: 0, ...options }, rollOf(1));
+}
+
+function named(...ids: readonly string[]): Target[] {
+  return ids.map((id) => ({ id, weight: 100, zone: '' }));
+}
+
+/** The part of 1,000 calls that each instance gets, in percent. */
+function shares(from: Balancer<Target>, nowMs: number = 0): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (let i = 0; i < 1_000; i++) {
+    const { id = 'none' } = from.pick(nowMs) ?? {};
+    counts[id] = (counts[id] ?? 0) + 0.1;
+  }
+  return Object.fromEntries(Object.entries(counts).map(([id, part]) => [id, Math.round(part)]));
+}
+
+function fail(from: Balancer<Target>, id: string, nowMs: number): void {
+  from.started(id);
+  from.ended(id, nowMs, { failed: true });
+}
+
+describe('zones', () => {
+  const all = [
+    { id: 'a1', ...near },
+    { id: 'a2', ...near },
+    { id: 'b1', ...far },
+    { id: 'b2', ...far },
+  ];
+
+  it('keep the calls of their own callers', () => {
+    const from = balancer({ zone: 'a' });
+    from.update(all, 0, 2);
+    expect(shares(from)).toEqual({ a1: 50, a2: 50 });
+  });
+
+  it('give calls away when too many of their instances are missing', () => {
+    const from = balancer({ zone: 'a' });
+    from.update(all.slice(1), 0, 2);
+    // One of two is left, and takes 1.4 times its usual load.
+    expect(shares(from)).toEqual({ a2: 70, b1: 15, b2: 15 });
+  });
+
+  it('do not matter to callers without one, or whose zone has no instance', () => {
+    for (const zone of ['', 'c']) {
+      const from = balancer({ zone });
+      from.update(all, 0, 0);
+      expect(shares(from)).toEqual({ a1: 25, a2: 25, b1: 25, b2: 25 });
+    }
+  });
+});
+
+describe('a new instance', () => {
+  it('gets a share that grows', () => {
+    const from = balancer({ slowStartMs: 10_000 });
+    from.update(named('a'), 0);
+    from.update(named('a', 'b'), 1_000);
+    expect(shares(from, 1_000)).toEqual({ a: 91, b: 9 });
+    expect(shares(from, 6_000)).toEqual({ a: 67, b: 33 });
+    expect(shares(from, 11_000)).toEqual({ a: 50, b: 50 });
+  });
+
+  it('gets its full share if the caller is as new', () => {
+    const from = balancer({ slowStartMs: 10_000 });
+    from.update(named('a', 'b'), 0);
+    expect(shares(from)).toEqual({ a: 50, b: 50 });
+  });
+});
+
+describe('an instance to which calls fail', () => {
+  const { avoidMsMin } = balancerBounds;
+
+  it('is avoided at once, and for twice as long if it fails again', () => {
+    const from = balancer();
+    from.update(named('a', 'b', 'c'), 0);
+    fail(from, 'a', 0);
+    expect(shares(from, 0)).toEqual({ b: 50, c: 50 });
+    expect(shares(from, avoidMsMin)).toHaveProperty('a');
+    fail(from, 'a', avoidMsMin);
+    expect(shares(from, 3 * avoidMsMin - 1)).not.toHaveProperty('a');
+    expect(shares(from, 3 * avoidMsMin)).toHaveProperty('a');
+  });
+
+  it('counts once for all calls that were under way', () => {
+    const from = balancer();
+    from.update(named('a', 'b'), 0);
+    for (let i = 0; i < 50; i++) from.started('a');
+    for (let i = 0; i < 50; i++) from.ended('a', 0, { failed: true });
+    expect(shares(from, avoidMsMin)).toHaveProperty('a');
+  });
+
+  it('is called again at once after it was restarted', () => {
+    const from = balancer();
+    from.update([{ id: 'a', weight: 100, zone: '', incarnation: 1 }, ...named('b')], 0);
+    fail(from, 'a', 0);
+    from.update([{ id: 'a', weight: 100, zone: '', incarnation: 2 }, ...named('b')], 1);
+    expect(shares(from, 1)).toEqual({ a: 50, b: 50 });
+  });
+
+  it('is still called if more than half of the service fails', () => {
+    const from = balancer();
+    from.update(named('a', 'b', 'c', 'd'), 0);
+    for (const id of ['a', 'b', 'c', 'd']) fail(from, id, 0);
+    expect(Object.keys(shares(from, 0))).toHaveLength(2);
+    const alone = balancer();
+    alone.update(named('a'), 0);
+    fail(alone, 'a', 0);
+    expect(alone.pick(0)?.id).toBe('a');
+  });
+});
+
+describe('reported load', () => {
+  const report = (utilization: number): object => ({
+    load: { utilization, requestsPerSecond: 100, errorsPerSecond: 0 },
+  });
+
+  it('moves calls to servers with room, and leaves an average share to those without reports', () => {
+    const from = balancer();
+    from.update(named('busy', 'idle', 'silent'), 0);
+    from.ended('busy', 0, report(0.9));
+    from.ended('idle', 0, report(0.3));
+    const found = shares(from, balancerBounds.shareAgeMsMax);
+    expect(found).toEqual({ busy: 17, idle: 50, silent: 33 });
+  });
+
+  it('does not count without a utilisation, whatever errors it names', () => {
+    const from = balancer();
+    from.update(named('busy', 'idle', 'unknown'), 0);
+    from.ended('busy', 0, report(0.9));
+    from.ended('idle', 0, report(0.3));
+    from.ended('unknown', 0, { load: { utilization: 0, requestsPerSecond: 100, errorsPerSecond: 1 } });
+    expect(shares(from, balancerBounds.shareAgeMsMax)).toEqual({ busy: 17, idle: 50, unknown: 33 });
+  });
+
+  it('is forgotten after a while', () => {
+    const from = balancer();
+    from.update(named('busy', 'idle'), 0);
+    from.ended('busy', 0, report(0.9));
+    from.ended('idle', 0, report(0.3));
+    from.pick(balancerBounds.shareAgeMsMax);
+    expect(shares(from, balancerBounds.reportAgeMsMax)).toEqual({ busy: 50, idle: 50 });
+  });
+});
+
+describe('consistent hashing', () => {
+  it('passes calls on when an instance has a quarter more than its share', () => {
+    const from = balancer({ policy: 'consistent-hash' });
+    from.update(named('a', 'b', 'c', 'd'), 0);
+    const counts = new Map<string, number>();
+    for (let i = 0; i < 400; i++) {
+      const { id = '' } = from.pick(0, { key: 'the same' }) ?? {};
+      from.started(id);
+      counts.set(id, (counts.get(id) ?? 0) + 1);
+    }
+    expect(Math.max(...counts.values())).toBeLessThanOrEqual(126);
+    expect(counts.size).toBe(4);
+  });
+});
+
+describe('any balancer', () => {
+  const target = fc.record({
+    id: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
+    weight: fc.constantFrom(0, 1, 100, 10_000),
+    zone: fc.constantFrom('', 'a', 'b'),
+  });
+  const step = fc.oneof(
+    fc.record({ update: fc.uniqueArray(target, { selector: ({ id }) => id }) }),
+    fc.record({ ended: fc.constantFrom('a', 'b', 'c'), failed: fc.boolean() }),
+    fc.record({ waitMs: fc.integer({ min: 1, max: 60_000 }) }),
+  );
+
+  it('picks one of the present instances as long as one is not excepted', () => {
+    fc.assert(
+      fc.property(
+        fc.constantFrom(...policies),
+        fc.array(step),
+        fc.subarray(['a', 'b', 'c']),
+        (policy, steps, tried) => {
+          const from = balancer({ policy, zone: 'a', slowStartMs: 10_000 });
+          let present: readonly string[] = [];
+          let nowMs = 0;
+          for (const each of steps) {
+            if ('update' in each) {
+              present = each.update.map(({ id }) => id);
+              from.update(each.update, nowMs, each.update.length);
+            } else if ('waitMs' in each) nowMs += each.waitMs;
+            else from.ended(each.ended, nowMs, { failed: each.failed });
+            const except = new Set(tried);
+            const left = present.filter((id) => !except.has(id));
+            const picked = from.pick(nowMs, { except, key: 'k' })?.id;
+            if (left.length === 0) expect(picked).toBeUndefined();
+            else expect(left).toContain(picked);
+            if (picked !== undefined) from.started(picked);
+          }
+        },
+      ),
+    );
+  });
+});

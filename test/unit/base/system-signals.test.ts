@@ -1,0 +1,13 @@
+import { expect, it } from 'vitest';
+import { withoutEchoes } from '../../../src/base/system-signals.ts';
+
+it('leaves out the echo of a stop, and nothing else', () => {
+  let nowMs = 5;
+  const heard: string[] = [];
+  const hear = withoutEchoes((signal: string) => heard.push(signal), { monotonicMs: () => nowMs });
+  for (const signal of ['SIGTERM', 'SIGTERM', 'SIGINT', 'SIGUSR1', 'SIGUSR1']) hear(signal);
+  expect(heard.splice(0)).toEqual(['SIGTERM', 'SIGINT', 'SIGUSR1', 'SIGUSR1']);
+  nowMs += 1_000;
+  hear('SIGTERM');
+  expect(heard).toEqual(['SIGTERM']);
+});

@@ -1,0 +1,45 @@
+import { describe, expect, it } from 'vitest';
+import { WaitedInVain } from '../../../kit/processes/process-cluster.ts';
+import { allFaults } from '../../../kit/chaos/faults/all-faults.ts';
+import { type CampaignOptions, runCampaign } from '../../../kit/chaos/run/campaign.ts';
+
+/** A campaign for which no place can be made. */
+function campaign(error: Error, fields: Partial<CampaignOptions> = {}) {
+  const lines: string[] = [];
+  const results = runCampaign({
+    seed: 1,
+    members: [3],
+    faults: allFaults,
+    faultsPerRun: 2,
+    actionsPerSecond: 1,
+    rateMin: 1,
+    untilMs: Number.POSITIVE_INFINITY,
+    shim: undefined,
+    makePlace: () => Promise.reject(error),
+    onProgress: (line) => lines.push(line),
+    isInterrupted: () => false,
+    onResult: () => false,
+    ...fields,
+  });
+  return { lines, results };
+}
+
+describe('a campaign', () => {
+  it('goes on behind a run that could not be made, and ends behind three in a row', async () => {
+    const { lines, results } = campaign(new Error('no room'));
+    const told = (await results).map(({ place, voidBecause, violations }) => ({ place, voidBecause, violations }));
+    expect(told).toEqual(
+      Array.from({ length: 3 }, () => ({ place: 'nowhere', voidBecause: 'no room', violations: [] })),
+    );
+    expect(lines.filter((line) => line.includes('VOID: no room'))).toHaveLength(3);
+  });
+
+  it('takes members that do not form a cluster in time for a broken promise', async () => {
+    const [result] = await campaign(new WaitedInVain('no leader'), { onResult: () => true }).results;
+    expect(result).toMatchObject({ voidBecause: '', violations: [{ checker: 'formation', text: 'no leader' }] });
+  });
+
+  it('begins no run once it is interrupted', async () => {
+    expect(await campaign(new Error('never made'), { isInterrupted: () => true }).results).toEqual([]);
+  });
+});

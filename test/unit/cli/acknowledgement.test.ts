@@ -1,0 +1,21 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, it } from 'vitest';
+import { watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
+
+it('the wait for watchers ends after its time limit, even if no member answers and memory is freed', async () => {
+  const client = {
+    listWatchers: async () => {
+      collectGarbage();
+      throw new ClientError('UNAVAILABLE', 'UNREACHABLE', 'no connection');
+    },
+  } as unknown as RollcallClient;
+  const { signal } = new AbortController();
+  const awaited = { namespace: '', service: 'web', revision: 9, timeoutMs: 500, signal };
+  expect(await watchersBehind(client, awaited, () => false)).toBeUndefined();
+});

@@ -1,0 +1,33 @@
+import { describe, expect, it } from 'vitest';
+import { keepingPut } from '../../../src/cli/config/config-put.ts';
+import { momentOf } from '../../../src/cli/access/credential-text.ts';
+import { cliErrorOf } from '../../../src/cli/exit-codes.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
+
+describe('a credential', () => {
+  it('is valid until a minute, not only a day', () => {
+    expect(momentOf(Date.UTC(2027, 2, 21, 14, 5, 30))).toBe('2027-03-21 14:05 UTC');
+  });
+
+  it('that has expired must be replaced; naming files again does not help', () => {
+    const hintOf = (message: string): string | undefined =>
+      cliErrorOf(new ClientError('UNAUTHENTICATED', 'UNAUTHENTICATED', message)).hint;
+    expect(hintOf('the token has expired')).toContain('get a new token');
+    expect(hintOf('without a credential nobody may read')).toContain('name your files');
+  });
+});
+
+describe('a change of a key that the user may not read', () => {
+  const denied = new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right to read');
+  const put = (allowed: boolean): Promise<unknown> => {
+    const config = { get: () => Promise.reject(denied) };
+    const access = { whoAmI: () => Promise.resolve({ allowed, identity: 'token:ci' }) };
+    return keepingPut({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
+  };
+
+  it('asks whether it is secret only if the user may write it', async () => {
+    await expect(put(true)).rejects.toThrow('nobody knows here whether it is secret');
+    await expect(put(false)).rejects.toThrow('token:ci has no right to configure default/web/x');
+  });
+});

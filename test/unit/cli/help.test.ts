@@ -1,0 +1,163 @@
+import { describe, expect, it } from 'vitest';
+import { readText } from '../../kit/project/project.ts';
+import { commands, helpOf } from '../../kit/support/cli/reference-pages.ts';
+
+const all = commands();
+const globalOptions = [
+  '--server',
+  '--output',
+  '--timeout',
+  '--namespace',
+  '--ca',
+  '--certificate',
+  '--key',
+  '--token-file',
+];
+
+describe('--help', () => {
+  it('is there for every command', () => {
+    expect(all.map(({ path }) => path)).toEqual([
+      '',
+      'dev',
+      'init',
+      'serve',
+      'run',
+      'register',
+      'deregister',
+      'apply',
+      'check',
+      'resolve',
+      'explain',
+      'trace',
+      'map',
+      'drain',
+      'route',
+      'fallback',
+      'secure',
+      'gateway',
+      'services',
+      'discover',
+      'watch',
+      'history',
+      'config',
+      'config get',
+      'config list',
+      'config history',
+      'config diff',
+      'config watch',
+      'config set',
+      'config delete',
+      'config rollback',
+      'config release',
+      'config promote',
+      'config abort',
+      'config edit',
+      'config import',
+      'config export',
+      'lock',
+      'locks',
+      'sync',
+      'sync status',
+      'sync remove',
+      'import',
+      'export',
+      'export istio',
+      'status',
+      'cluster',
+      'cluster status',
+      'cluster members',
+      'cluster add',
+      'cluster promote',
+      'cluster remove',
+      'cluster transfer',
+      'cluster replace',
+      'cluster recover',
+      'remote',
+      'remote add',
+      'remote remove',
+      'remote list',
+      'top',
+      'snapshot',
+      'snapshot save',
+      'snapshot inspect',
+      'snapshot verify',
+      'snapshot restore',
+      'certs',
+      'certs list',
+      'certs renew',
+      'certs rotate',
+      'certs client',
+      'certs member',
+      'role',
+      'role list',
+      'role set',
+      'role delete',
+      'role enforce',
+      'token',
+      'token create',
+      'token renew',
+      'token list',
+      'token revoke',
+      'whoami',
+      'login',
+      'logout',
+      'completion',
+    ]);
+  });
+
+  it.each(all)(
+    'of "$path" describes the command and each of its options',
+    async ({ path, options, commands: below }) => {
+      const help = await helpOf({ path });
+      expect(help).toMatch(/^Usage: rollcall .+\n(?:.+\n)*\n[A-Z][^]+?\.\n/);
+      // A name in its own column, and a text behind it or on the next line.
+      const described = [...help.matchAll(/^ {2}(\S.*?)(?: {2,}|\n {10,})\S/gm)].map(([, name = '']) => name);
+      const names = described.flatMap((name) => name.match(/^[a-z]+|(?<!\S)--?[\w-]+/g) ?? []);
+      expect(options.length).toBeGreaterThan(0);
+      const own = options.flatMap((option) => option.names).filter((name) => !globalOptions.includes(name));
+      expect(own.filter((name) => !names.includes(name))).toEqual([]);
+      expect(below.filter((command) => !names.includes(command.path.split(' ').at(-1) ?? ''))).toEqual([]);
+    },
+  );
+
+  it('of the program describes each global option, with its environment variable', async () => {
+    const entries = (await helpOf({ path: '' })).split(/\n(?! {3})/).map((entry) => entry.replace(/\s+/g, ' '));
+    for (const name of globalOptions) {
+      const variable = `ROLLCALL_${name.slice(2).replace('-', '_').toUpperCase()}`;
+      expect(entries).toContainEqual(expect.stringMatching(`^ ${name} <\\w+> \\w.+env: ${variable}\\)$`));
+    }
+  });
+
+  it.each(all.slice(1))('of "$path" names the global options, and says where they are described', async (command) => {
+    const help = await helpOf(command);
+    const [, names = ''] = /\n\nGlobal options \(see `rollcall --help`\):\n((?: {2}.+\n)+)\n/.exec(help) ?? [];
+    expect(names.trim().split(/,\s+/)).toEqual(globalOptions);
+    expect(help).not.toContain('env: ROLLCALL_SERVER');
+  });
+
+  it.each(all)('of "$path" has 80 columns, and ends with examples', async (command) => {
+    const help = await helpOf(command);
+    expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
+    const [, examples = ''] = /\nExamples:\n((?: {2,}.+\n)+)$/.exec(help) ?? [];
+    expect(examples).toContain(`rollcall ${command.path}`.trimEnd());
+    const known = [...command.options, ...command.commands.flatMap(({ options }) => options)];
+    const names = known.flatMap((option) => option.names);
+    const own = examples
+      .replaceAll(' \\\n', '')
+      .split('\n')
+      .map((line) => line.split(' -- ')[0] ?? '');
+    // The program's own examples are of its commands.
+    if (command.path === '') return;
+    const used = own.flatMap((line) => line.match(/(?<= )--?[a-z][\w-]*/g) ?? []);
+    expect(used.filter((option) => !names.includes(option) && !['-c', '-r'].includes(option))).toEqual([]);
+  });
+
+  it('of "run" names the settings that a systemd unit needs, as the pages for users do', async () => {
+    // By default systemd signals the command before `run` has deregistered it.
+    const texts = [await helpOf({ path: 'run' }), readText('docs/register.md'), readText('docs/reference/cli.md')];
+    for (const text of texts) {
+      expect(text).toContain('KillMode=mixed');
+      expect(text).toContain('SuccessExitStatus=143');
+    }
+  });
+});

@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { checkAlone } from '../../../src/cli/cluster/recover-command.ts';
+import { keepsQuorum, votersOnly } from '../../../src/raft/membership.ts';
+import type { MemberReport } from '../../../src/client/types.ts';
+
+const voters = ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, peerAddress: `${id}:1`, directoryId: id.repeat(32) }));
+const own = {
+  clusterId: 'f00d',
+  directoryId: 'a'.repeat(32),
+  base: { index: 100, term: 7, hash: '' },
+  voters,
+  areMajority: (includes: (memberId: string) => boolean) => keepsQuorum(votersOnly(voters), includes),
+};
+
+const says = (memberId: string, lastTerm: number, lastIndex: number, clusterId = 'f00d'): MemberReport =>
+  ({ memberId, clusterId, lastTerm, lastIndex }) as MemberReport;
+
+/** Why member a may not be recovered, if b, c and d or others are gone; '': it may. */
+function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): string {
+  try {
+    checkAlone(own, reports, gone);
+    return '';
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+describe('rollcall cluster recover', () => {
+  it('takes the best of those that are left', () => {
+    expect(refusal([says('b', 7, 100)], 'c', 'd', 'e')).toBe('');
+    expect(refusal([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has more than this member');
+    // A longer log of an older term can lack what was acknowledged.
+    expect(refusal([says('b', 6, 900)], 'c', 'd', 'e')).toBe('');
+    expect(refusal([says('b', 8, 1)], 'c', 'd', 'e')).toBe('b has more than this member');
+    // Members of a released version do not report the term.
+    expect(refusal([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has more than this member');
+  });
+
+  it('refuses while a majority is there, of this cluster', () => {
+    expect(refusal([says('b', 7, 9), says('c', 7, 9)], 'd', 'e')).toBe('a majority is there: this member and b and c');
+    expect(refusal([says('b', 7, 9), says('c', 7, 9, 'beef')], 'c', 'd', 'e')).toBe('');
+  });
+
+  it('wants each silent voter named, and no other', () => {
+    expect(refusal([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
+    expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b answers, with its data');
+    expect(refusal([], 'x')).toBe('--gone: x is no voter of the cluster');
+  });
+});

@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import type { ServiceSet } from '../../../src/api/service-sets.ts';
+import { SharedAnswers } from '../../../src/consul/shared-answers.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+it('makes an answer once for all who ask the same of the same instances', async () => {
+  const clock = new ManualClock();
+  const shared = new SharedAnswers(clock);
+  const [before, after] = [{} as ServiceSet, {} as ServiceSet];
+  let made = 0;
+  const ask = (key: string, set: ServiceSet): Promise<string> => shared.of(key, set, async () => `${(made += 1)}`);
+  expect(await Promise.all([ask('a', before), ask('a', before), ask('b', before)])).toEqual(['1', '1', '2']);
+  expect(await ask('a', after)).toBe('3');
+  clock.advance(500);
+  expect(await ask('a', after)).toBe('3');
+  clock.advance(1_000);
+  expect(await ask('a', after)).toBe('4');
+});

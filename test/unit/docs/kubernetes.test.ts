@@ -1,0 +1,140 @@
+// The objects of cluster-configs/kubernetes.yaml fit one another, and the members. release-pages.test.ts runs them.
+import { describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { must } from '../../../src/base/assert.ts';
+import { memberConfigOf } from '../../../src/server/config.ts';
+import { readText } from '../../kit/project/project.ts';
+
+type Labels = Readonly<Record<string, string>>;
+interface Port {
+  readonly name: string;
+  readonly port: number | string;
+  readonly containerPort: number;
+  readonly targetPort?: string;
+}
+interface Probe {
+  readonly httpGet: { readonly path: string; readonly port: string; readonly scheme: string };
+}
+interface Container {
+  readonly ports: readonly Port[];
+  readonly startupProbe: Probe;
+  readonly livenessProbe: Probe;
+  readonly readinessProbe: Probe;
+  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+  readonly env: readonly { readonly name: string; readonly value: string }[];
+}
+interface Volume {
+  readonly name: string;
+  readonly projected?: {
+    readonly sources: readonly {
+      readonly serviceAccountToken?: { readonly path: string };
+      readonly configMap?: { readonly items: readonly { readonly path: string }[] };
+    }[];
+  };
+  readonly secret?: { readonly secretName: string };
+}
+interface Pod {
+  readonly terminationGracePeriodSeconds: number;
+  readonly containers: readonly Container[];
+  readonly volumes: readonly Volume[];
+}
+interface KubernetesObject {
+  readonly kind: string;
+  readonly metadata: { readonly name: string };
+  readonly data: Labels;
+  readonly items?: readonly KubernetesObject[];
+  readonly spec: {
+    readonly serviceName: string;
+    readonly selector: Labels & { readonly matchLabels: Labels };
+    readonly podSelector: { readonly matchLabels: Labels };
+    readonly ingress: readonly { readonly from?: unknown; readonly ports: readonly Port[] }[];
+    readonly ports: readonly Port[];
+    readonly template: { readonly metadata: { readonly labels: Labels }; readonly spec: Pod };
+    readonly volumeClaimTemplates: readonly { readonly metadata: { readonly name: string } }[];
+  };
+}
+
+const objects = parseAllDocuments(readText('cluster-configs/kubernetes.yaml'), { merge: true })
+  .map((document) => document.toJS() as KubernetesObject)
+  .flatMap((object) => object.items ?? [object]);
+const ofKind = (kind: string): KubernetesObject[] => objects.filter((object) => object.kind === kind);
+const text = must(ofKind('ConfigMap')[0]?.data['member.yaml'], 'a configuration');
+const sets = ofKind('StatefulSet').map(({ metadata, spec }) => {
+  const { labels } = spec.template.metadata;
+  const container = must(spec.template.spec.containers[0], 'a container');
+  return { name: metadata.name, spec, labels, container, pod: spec.template.spec, id: `${metadata.name}-0` };
+});
+
+const isIn = (part: Labels, all: Labels): boolean => Object.entries(part).every(([key, value]) => all[key] === value);
+
+it('Prometheus asks each member by its name, which stays if its pod is gone', () => {
+  const targets = readText('docs/operating/kubernetes.md').match(/[\w.-]+:7402/g);
+  const { serviceName } = must(sets[0], 'a set').spec;
+  expect(targets).toEqual(sets.map(({ id }) => `${id}.${serviceName}.default.svc:7402`));
+});
+
+describe.each(sets)('member $id of kubernetes.yaml', ({ name, spec, labels, container, pod, id }) => {
+  const config = memberConfigOf(text, '/etc/rollcall/member.yaml', '/', { HOSTNAME: id });
+  const mounts = new Map(container.volumeMounts.map((mount) => [mount.name, mount.mountPath]));
+
+  it('has a configuration with its name and address, and time to stop', () => {
+    expect(config).toMatchObject({ memberId: id, insecure: false, warnings: [] });
+    expect(config.initialMembers.map((member) => member.id)).toEqual(sets.map((set) => set.id));
+    expect(config.peerAddress).toBe(`${id}.${spec.serviceName}:${config.listen.peer.port}`);
+    const servers = container.env.find((each) => each.name === 'ROLLCALL_SERVER')?.value;
+    expect(servers).toBe(config.initialMembers.map(({ clientAddress }) => clientAddress).join(','));
+    expect(pod.terminationGracePeriodSeconds * 1_000).toBeGreaterThan(config.stopGraceMs);
+  });
+
+  it('gets its volumes, and no Secret of another member', () => {
+    const claims = spec.volumeClaimTemplates.map(({ metadata }) => metadata.name);
+    expect([...mounts.keys()].toSorted()).toEqual([...claims, ...pod.volumes.map((each) => each.name)].toSorted());
+    expect(config.dataDirectory.startsWith(`${mounts.get('data')}/`)).toBe(true);
+    expect(config.tls?.key).toBe(`${mounts.get('tls')}/member.key`);
+    expect(pod.volumes.flatMap(({ secret }) => secret?.secretName ?? [])).toEqual([name]);
+  });
+
+  it('has the files that access.md names for the tokens of Kubernetes', () => {
+    const named = [...readText('docs/operating/access.md').matchAll(/^ +(?:ca|tokenFile): (.+)$/gm)].map(
+      ([, it]) => it,
+    );
+    const files = pod.volumes.flatMap(({ name: volume, projected }) =>
+      (projected?.sources ?? [])
+        .flatMap(({ configMap, serviceAccountToken }) => configMap?.items ?? serviceAccountToken ?? [])
+        .map(({ path }) => `${mounts.get(volume)}/${path}`),
+    );
+    expect(files.toSorted()).toEqual(named);
+  });
+
+  it('is asked where it answers, and lives without a leader', () => {
+    const { client, peer, http } = config.listen;
+    const ports = Object.fromEntries(container.ports.map((port) => [port.name, port.containerPort]));
+    expect(ports).toEqual({ clients: client.port, members: peer.port, http: http.port });
+    const { startupProbe, livenessProbe, readinessProbe } = container;
+    const asked = [startupProbe, livenessProbe, readinessProbe].map(({ httpGet }) => Object.values(httpGet).join(' '));
+    expect(asked).toEqual(['/livez http HTTPS', '/livez http HTTPS', '/readyz http HTTPS']);
+  });
+
+  it('is chosen by its own set, and by all that is for members', () => {
+    expect(sets.filter((set) => isIn(spec.selector.matchLabels, set.labels)).map((set) => set.id)).toEqual([id]);
+    const selectors = [
+      ...ofKind('Service').map((service) => service.spec.selector),
+      ...ofKind('PodDisruptionBudget').map((budget) => budget.spec.selector.matchLabels),
+      ...ofKind('NetworkPolicy').map((policy) => policy.spec.podSelector.matchLabels),
+    ];
+    expect(selectors.map((selector) => isIn(selector, labels))).toEqual([true, true, true, true]);
+  });
+});
+
+it('services and network policy of kubernetes.yaml name ports that are there; that of members is for members', () => {
+  const names = sets[0]?.container.ports.map((port) => port.name);
+  const services = ofKind('Service').flatMap((service) => service.spec.ports);
+  const rules = ofKind('NetworkPolicy').flatMap((policy) => policy.spec.ingress);
+  const named = [...services.map((port) => port.targetPort ?? port.name), ...rules.flatMap(portsOf)];
+  expect(named.filter((name) => !names?.includes(name))).toEqual([]);
+  expect(rules.filter((rule) => rule.from === undefined).flatMap(portsOf)).toEqual(['clients', 'http']);
+});
+
+function portsOf({ ports }: { readonly ports: readonly Port[] }): string[] {
+  return ports.map((port) => String(port.port));
+}

@@ -1,0 +1,17 @@
+import type { InstanceFilter } from '../../../src/filter/types.ts';
+
+/** Asks for nothing. */
+export const anyInstance: InstanceFilter = {
+  tags: [],
+  metadata: [],
+  versionRange: '',
+  zones: [],
+  regions: [],
+  statuses: [],
+  ids: [],
+  addresses: [],
+  ports: [],
+  protocols: [],
+  callable: false,
+  except: [],
+};

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { ClientError } from '../../../src/client/client-error.ts';
+import { problemOfRegistry } from '../../../src/gateway/problem.ts';
+
+it.each([
+  ['INVALID_ARGUMENT', 'INVALID_FIELD', 400],
+  ['PERMISSION_DENIED', 'PERMISSION_DENIED', 403],
+  ['FAILED_PRECONDITION', 'SUPERSEDED', 409],
+  ['ABORTED', 'CHANGED_MEANWHILE', 409],
+  ['UNAVAILABLE', 'NO_LEADER', 503],
+] as const)(
+  'a registration refused with %s has the status that callers of the gateway know',
+  (code, reason, status) => {
+    expect(problemOfRegistry(new ClientError(code, reason, 'refused')).status).toBe(status);
+  },
+);

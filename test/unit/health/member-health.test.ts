@@ -1,0 +1,125 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { checkerBounds } from '../../../src/health/checker.ts';
+import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
+import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
+
+const { CheckFailure, CheckKind } = rollcall.v1;
+const tcp = { kind: CheckKind.CHECK_KIND_TCP, intervalMs: 1_000, timeoutMs: 500 };
+const refused = { failure: CheckFailure.CHECK_FAILURE_REFUSED };
+
+let cluster = new CheckedCluster();
+afterEach(() => cluster.stop());
+
+async function start(options: Omit<MemoryClusterOptions, 'duties'> = {}, idle: readonly string[] = []): Promise<void> {
+  cluster = new CheckedCluster(options);
+  for (const id of idle) cluster.idle.add(id);
+  await cluster.startAll();
+  await cluster.leader();
+}
+
+describe('checks', () => {
+  it('are made by one member for each instance, once an interval and spread over it', async () => {
+    await start();
+    await cluster.addMany(60, { ...tcp, intervalMs: 2_000 });
+    await cluster.run(6_000);
+    const fromMs = cluster.clock.monotonicMs();
+    await cluster.run(4_000);
+    const probes = cluster.probes.filter(({ atMs }) => atMs >= fromMs);
+    expect(probes.length).toBeGreaterThan(100);
+    expect(probes.length).toBeLessThan(140);
+    const checkers = new Map<number, Set<string>>();
+    for (const { member, port } of probes) checkers.set(port, (checkers.get(port) ?? new Set()).add(member));
+    expect([...checkers.values()].every(({ size }) => size === 1)).toBe(true);
+    expect(new Set(probes.map(({ member }) => member)).size).toBe(3);
+    const tenths = new Set(probes.map(({ atMs }) => Math.floor((atMs - fromMs) / 400)));
+    expect(tenths.size).toBeGreaterThan(8);
+  });
+
+  it('write nothing to the log while nothing changes, even if members disagree', async () => {
+    await start();
+    await cluster.addMany(6, tcp);
+    cluster.answer = (member) => (member === 'a' ? refused : { failure: 0 });
+    await cluster.run(4_000);
+    const { lastIndex } = cluster.replica('a').status();
+    await cluster.run(6_000);
+    expect(cluster.replica('a').status().lastIndex).toBe(lastIndex);
+  });
+
+  it('are not made in a cluster that older members belong to, and ask nobody without checked instances', async () => {
+    await start({ levels: { min: 1, max: 5 } });
+    const asked = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask'));
+    await cluster.add('web', 8_000, tcp);
+    await cluster.run(4_000);
+    expect(cluster.probes).toEqual([]);
+    await cluster.stop();
+    await start();
+    asked.push(...cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask')));
+    await cluster.add('web', 8_000, undefined);
+    await cluster.run(4_000);
+    expect(asked.every(({ mock }) => mock.calls.length === 0)).toBe(true);
+  });
+
+  it('go on without a leader, as planned before', async () => {
+    await start();
+    await cluster.addMany(6, tcp);
+    await cluster.run(3_000);
+    const [left = '', ...others] = cluster.members.map(({ id }) => id);
+    for (const id of others) cluster.crash(id);
+    cluster.probes.length = 0;
+    await cluster.run(3_000);
+    expect(cluster.probes.length).toBeGreaterThan(0);
+    expect(new Set(cluster.probes.map(({ member }) => member))).toEqual(new Set([left]));
+    for (const id of others) await cluster.start(id);
+    await cluster.leader();
+  });
+
+  it('clear a failure that nobody looks after any more', async () => {
+    await start();
+    await cluster.add('moved', 8_000, tcp);
+    await cluster.add('plain', 8_001, tcp);
+    cluster.answer = () => refused;
+    const failures = (): number[] => ['moved', 'plain'].map((id) => cluster.failure(id));
+    await cluster.until('two failures', () => failures().every((one) => one > 0) || undefined);
+    await cluster.update('plain', 8_001, undefined);
+    cluster.answer = (_, { port }) => (port === 8_002 ? { failure: 0 } : refused);
+    await cluster.update('moved', 8_002, tcp);
+    await cluster.until('no failure', () => failures().every((one) => one === 0) || undefined, 3_000);
+    expect(cluster.condition('plain')).toBeUndefined();
+  });
+
+  it('of one member decide if the others do not check', async () => {
+    await start({}, ['a', 'c']);
+    await cluster.add('web', 8_000, tcp);
+    cluster.answer = () => refused;
+    await cluster.until('a failure', () => cluster.failure('web') > 0 || undefined);
+    expect(new Set(cluster.probes.map(({ member }) => member))).toEqual(new Set(['b']));
+  });
+
+  it('that end long after their time say nothing: the member stood still', async () => {
+    await start({ ids: ['a'] });
+    await cluster.add('web', 8_000, tcp);
+    cluster.answer = () => undefined;
+    await cluster.until('a check', () => cluster.probes.length > 0 || undefined);
+    cluster.freeze('a');
+    await cluster.run(2_000);
+    cluster.answer = () => ({ failure: 0 });
+    cluster.thaw('a');
+    await cluster.run(2_000);
+    expect(cluster.failure('web')).toBe(0);
+    expect(cluster.condition('web')).toBeUndefined();
+  });
+
+  it('of thousands of instances that fail at once are judged in few commands', async () => {
+    await start({ ids: ['a', 'b'] });
+    const count = 1_100;
+    await cluster.addMany(count, { ...tcp, rise: 1 });
+    cluster.answer = () => refused;
+    const { lastIndex } = cluster.replica('a').status();
+    await cluster.run(8_000);
+    const failures = Array.from({ length: count }, (_, i) => cluster.failure(`web-${i}`));
+    expect(failures.every((failure) => failure === refused.failure)).toBe(true);
+    expect(cluster.replica('a').status().lastIndex - lastIndex).toBeLessThan(100);
+    expect(count).toBeGreaterThan(checkerBounds.probesMax);
+  });
+});

@@ -1,0 +1,91 @@
+// Services that report their own health (TTL).
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import type { HealthReport } from '../../../src/health/types.ts';
+import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
+
+const { CheckFailure, CheckKind } = rollcall.v1;
+const intervalMs = 2_000;
+const ttl = { kind: CheckKind.CHECK_KIND_TTL, intervalMs };
+
+const cluster = new CheckedCluster();
+
+beforeAll(async () => {
+  await cluster.startAll();
+  await cluster.leader();
+});
+afterAll(() => cluster.stop());
+
+/** Reports through any member, and resolves as the caller's call would. */
+function report(id: string, options: Partial<HealthReport> = {}, member = cluster.running): Promise<{ ttlMs: number }> {
+  const name = { namespace: 'default', service: 'web', id };
+  const health = cluster.health.get(member);
+  if (health === undefined) throw new Error(`${member} does not run`);
+  return cluster.outcome(health.report({ name, failing: false, incarnation: 0, ...options }));
+}
+
+const refusal = (call: Promise<unknown>): Promise<unknown> =>
+  call.then(
+    () => 'taken',
+    (error: { reason: string; message: string }) => `${error.reason}: ${error.message}`,
+  );
+
+it('a service fails after its interval of silence, never before, and works again with its next report', async () => {
+  await cluster.add('silent', 1, ttl);
+  await cluster.run(1_500);
+  expect(await report('silent')).toEqual({ ttlMs: intervalMs });
+  await cluster.run(intervalMs - 50);
+  expect(cluster.failure('silent')).toBe(0);
+  await cluster.run(1_500);
+  expect(cluster.failure('silent')).toBe(CheckFailure.CHECK_FAILURE_SILENT);
+  await report('silent');
+  expect(cluster.condition('silent', await cluster.leader())).toBeUndefined();
+});
+
+it('a failure that a service reports counts when the call returns, through whichever member', async () => {
+  await cluster.add('honest', 2, ttl);
+  for (const { id: member } of cluster.members) {
+    await report('honest', { failing: true }, member);
+    const leader = await cluster.leader();
+    expect(cluster.condition('honest', leader)?.failure).toBe(CheckFailure.CHECK_FAILURE_REPORTED);
+    await report('honest', {}, member);
+    expect(cluster.condition('honest', leader)).toBeUndefined();
+  }
+});
+
+it('of reports that come at the same time, the last one counts', async () => {
+  await cluster.add('fickle', 3, ttl);
+  await Promise.all([true, false, true, false, true].map((failing) => report('fickle', { failing })));
+  expect(cluster.condition('fickle', await cluster.leader())?.failure).toBe(CheckFailure.CHECK_FAILURE_REPORTED);
+  await Promise.all([true, false, true, false].map((failing) => report('fickle', { failing })));
+  expect(cluster.condition('fickle', await cluster.leader())).toBeUndefined();
+});
+
+it('reports that the leader does not take are refused with the reason', async () => {
+  await cluster.add('checked', 4, { kind: CheckKind.CHECK_KIND_TCP });
+  await cluster.add('unchecked', 5, undefined);
+  expect(await refusal(report('absent'))).toBe('UNKNOWN_INSTANCE: default/web/absent is not registered');
+  expect(await refusal(report('checked'))).toMatch(/^INVALID_FIELD: key.id: .* has no check of the kind TTL/);
+  expect(await refusal(report('unchecked'))).toMatch(/^INVALID_FIELD: key.id: .* has no check of the kind TTL/);
+  await cluster.add('replaced', 6, ttl);
+  expect(await refusal(report('replaced', { incarnation: 1 }))).toMatch(/^SUPERSEDED: .* is now incarnation \d+$/);
+});
+
+it('a new leader, and one that stood still, gives each service its whole interval again', async () => {
+  await cluster.add('patient', 7, ttl);
+  await cluster.run(1_000);
+  const former = await cluster.leader();
+  cluster.crash(former);
+  const leader = await cluster.leader();
+  await cluster.run(intervalMs - 500);
+  expect(cluster.failure('patient')).toBe(0);
+  await report('patient');
+  cluster.freeze(leader);
+  // Shorter than an election takes.
+  await cluster.run(400);
+  cluster.thaw(leader);
+  await cluster.run(intervalMs - 500);
+  expect(cluster.failure('patient')).toBe(0);
+  await cluster.start(former);
+  await cluster.until('it fails at last', () => cluster.failure('patient') > 0 || undefined);
+});

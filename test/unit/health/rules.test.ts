@@ -1,0 +1,222 @@
+// The rules by which members decide, each alone.
+import { describe, expect, it } from 'vitest';
+import { idHashOf } from '../../../src/base/choose-instances.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { checkOf } from '../../../src/health/check.ts';
+import { CheckOrder } from '../../../src/health/check-order.ts';
+import { conclude } from '../../../src/health/conclusion.ts';
+import { type Opinion, opinionAfter } from '../../../src/health/opinion.ts';
+import { Sayings } from '../../../src/health/sayings.ts';
+import { viewOf } from '../../kit/support/health/views.ts';
+
+const { v1 } = rollcall;
+
+describe('the order of members for an instance', () => {
+  const hashes = Array.from({ length: 3_000 }, (_, i) => idHashOf(`default/web/web-${i}`));
+
+  it('gives each member an equal part, as the first and as the second', () => {
+    const order = new CheckOrder(['c', 'a', 'b']);
+    const pairs = hashes.map((hash) => order.firstTwo(hash).join(''));
+    for (const pair of ['ab', 'ac', 'ba', 'bc', 'ca', 'cb']) {
+      const share = pairs.filter((one) => one === pair).length / hashes.length;
+      expect(Math.abs(share - 1 / 6)).toBeLessThan(0.03);
+    }
+  });
+
+  it('does not depend on the order in which members are known, and moves no instance without need', () => {
+    const three = new CheckOrder(['a', 'b', 'c']);
+    const other = new CheckOrder(['b', 'c', 'a']);
+    expect(hashes.map((hash) => other.firstTwo(hash))).toEqual(hashes.map((hash) => three.firstTwo(hash)));
+    const two = new CheckOrder(['a', 'b']);
+    const [later, before] = [two, three].map((order) => hashes.map((hash) => order.firstTwo(hash)));
+    expect(later?.map(([first]) => first)).toEqual(before?.map(([first, second]) => (first === 'c' ? second : first)));
+  });
+
+  it('has no second member for one alone, and none for nobody', () => {
+    expect(new CheckOrder(['a']).firstTwo(7)).toEqual(['a', undefined]);
+    expect(new CheckOrder([]).firstTwo(7)).toEqual([undefined, undefined]);
+  });
+});
+
+describe('the opinion of one member', () => {
+  const after = (before: Opinion | undefined, failures: readonly number[]): readonly number[] => {
+    let opinion = before;
+    return failures.map((failure) => (opinion = opinionAfter(opinion, failure, { rise: 3, fall: 2 })).failure);
+  };
+
+  it('changes after `fall` failures or `rise` passes in a row', () => {
+    const working = { failure: 0, against: 0 };
+    expect(after(working, [1, 0, 1, 2, 0, 0, 1, 0, 0, 0])).toEqual([0, 0, 0, 2, 2, 2, 1, 1, 1, 0]);
+  });
+
+  it('follows the first check of an instance at once', () => {
+    expect(after(undefined, [2, 0, 0, 0])).toEqual([2, 2, 2, 0]);
+    expect(after(undefined, [0, 1, 1])).toEqual([0, 0, 1]);
+  });
+});
+
+describe('what the leader concludes', () => {
+  const of = (recorded: number, first: number | undefined, second: number | undefined, members = 3) =>
+    conclude(recorded, { first, second, members });
+
+  it('an instance fails if two members say so, or the only one', () => {
+    expect(of(0, 1, 2)).toEqual({ verdict: 1 });
+    expect(of(0, 1, undefined, 1)).toEqual({ verdict: 1 });
+  });
+
+  it('if one of several says so, the other one is asked', () => {
+    expect(of(0, 1, undefined)).toEqual({ asked: 'second' });
+    expect(of(0, undefined, 2, 2)).toEqual({ asked: 'first' });
+  });
+
+  it('a failing instance works again if one member says so, or if none checks', () => {
+    expect(of(1, undefined, 0)).toEqual({ verdict: 0 });
+    expect(of(1, 0, undefined)).toEqual({ verdict: 0 });
+    expect(of(1, undefined, undefined, 0)).toEqual({ verdict: 0 });
+  });
+
+  it('nothing changes if nobody differs from the state', () => {
+    expect(of(0, undefined, undefined)).toEqual({});
+    expect(of(1, undefined, undefined)).toEqual({});
+  });
+});
+
+describe('what one member says to another', () => {
+  const sayings = (): Sayings<number> => new Sayings<number>((a, b) => a === b);
+
+  it('goes until it is heard, and then no more', () => {
+    const said = sayings();
+    for (const key of ['a', 'b', 'c']) said.say(key, 1);
+    expect(said.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
+    expect(said.hasMore).toBe(true);
+    expect(said.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
+    said.say('a', 2);
+    said.heard();
+    expect(said.next(9)).toEqual([
+      { key: 'c', value: 1 },
+      { key: 'a', value: 2 },
+    ]);
+    said.heard();
+    said.say('a', 2);
+    expect(said.next(9)).toEqual([]);
+  });
+
+  it('is taken back, and is said as a whole to one that has forgotten it', () => {
+    const said = sayings();
+    for (const key of ['a', 'b']) said.say(key, 1);
+    said.next(9);
+    said.heard();
+    said.say('a', undefined);
+    said.say('c', undefined);
+    expect(said.next(9)).toEqual([{ key: 'a', value: undefined }]);
+    said.startAnew();
+    expect(said.next(9)).toEqual([{ key: 'b', value: 1 }]);
+  });
+});
+
+describe('the check of an instance', () => {
+  const endpoints = [
+    { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 },
+    { name: 'admin', protocol: 'http', address: '10.0.0.2', port: 81 },
+  ];
+  const of = (check: rollcall.v1.HealthCheck.$Properties, ...moreChecks: rollcall.v1.HealthCheck.$Properties[]) =>
+    checkOf(viewOf(v1.InstanceSpec.encode({ service: 'web', id: 'a', endpoints, check, moreChecks }).finish()));
+  const targetOf = (check: rollcall.v1.HealthCheck.$Properties) => of(check)?.probes?.targets[0];
+
+  it('has all defaults filled in', () => {
+    const target = {
+      kind: 'http',
+      address: '10.0.0.1',
+      port: 80,
+      host: '',
+      path: '/',
+      grpcService: '',
+      tls: false,
+      tlsName: '',
+      timeoutMs: 2_000,
+      method: 'GET',
+      headers: [],
+      body: '',
+    };
+    const probes = { targets: [target], intervalMs: 10_000, rise: 2, fall: 2, isAwaited: false };
+    const removeAfterMs = undefined;
+    expect(of({ kind: v1.CheckKind.CHECK_KIND_HTTP })).toEqual({ probes, silenceMs: undefined, removeAfterMs });
+    expect(of({ kind: v1.CheckKind.CHECK_KIND_TTL })).toEqual({ probes: undefined, silenceMs: 30_000, removeAfterMs });
+    expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1_500 })?.timeoutMs).toBe(1_500);
+  });
+
+  it('is that of the named endpoint', () => {
+    expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'admin' })).toMatchObject({ port: 81 });
+    expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'admin', port: 7 })).toMatchObject({
+      address: '10.0.0.2',
+      port: 7,
+    });
+  });
+
+  it('asks any port whether the machine answers if there is none', () => {
+    const portless = v1.InstanceSpec.encode({
+      service: 'web',
+      id: 'a',
+      endpoints: [{ ...endpoints[0], port: 0 }],
+      check: { kind: v1.CheckKind.CHECK_KIND_HOST },
+    }).finish();
+    expect(checkOf(viewOf(portless))?.probes?.targets).toMatchObject([{ kind: 'host', address: '10.0.0.1', port: 9 }]);
+  });
+
+  it('is made of all its checks: the shortest interval, and the most results in a row', () => {
+    const { CHECK_KIND_HOST, CHECK_KIND_HTTP, CHECK_KIND_TCP, CHECK_KIND_TTL } = v1.CheckKind;
+    const check = of(
+      { kind: CHECK_KIND_TTL, intervalMs: 50_000 },
+      { kind: CHECK_KIND_HTTP, intervalMs: 20_000, rise: 1, fall: 5 },
+      { kind: CHECK_KIND_TTL, intervalMs: 40_000 },
+      { kind: 99 as rollcall.v1.CheckKind },
+      { kind: CHECK_KIND_HOST, intervalMs: 15_000, timeoutMs: 12_000, rise: 3, fall: 1 },
+      { kind: CHECK_KIND_TCP, endpoint: 'other' },
+    );
+    expect(check).toMatchObject({ silenceMs: 40_000, probes: { intervalMs: 15_000, rise: 3, fall: 5 } });
+    expect(check?.probes?.targets.map(({ kind, timeoutMs }) => [kind, timeoutMs])).toEqual([
+      ['http', 2_000],
+      ['host', 12_000],
+    ]);
+  });
+
+  it('has no text that could change a request, whatever an older member has stored', () => {
+    const line = 'a\r\nX: y';
+    const headers = [
+      { name: line },
+      { name: 'a', value: line },
+      { name: 'a', value: 'b\u010a' },
+      { name: 'Host', value: 'a' },
+      { name: 'content-length', value: '1' },
+      { value: 'a' },
+      { name: 'Good', value: 'x y' },
+      { name: 'Bare' },
+    ];
+    expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_HTTP, method: 'GET /\n', host: line, headers })).toMatchObject({
+      method: 'GET',
+      host: '',
+      headers: [
+        ['Good', 'x y'],
+        ['Bare', ''],
+      ],
+    });
+    const many = Array.from({ length: 1_000 }, () => ({ kind: v1.CheckKind.CHECK_KIND_TCP }));
+    expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP }, ...many)?.probes?.targets.length).toBe(16);
+  });
+
+  it('is none if this version does not understand it: older members store any bytes', () => {
+    expect(of({ kind: 99 as rollcall.v1.CheckKind })).toBeUndefined();
+    expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'other' })).toBeUndefined();
+    expect(checkOf(viewOf(Uint8Array.of(0x5a, 3, 0xff, 0xff, 0xff)))).toBeUndefined();
+    expect(checkOf(viewOf(new Uint8Array(10)))).toBeUndefined();
+  });
+
+  it('has its numbers within their limits, whatever an older member has stored', () => {
+    const wild = { kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1, timeoutMs: 4_000_000_000, rise: 9_999, fall: 101 };
+    expect(of(wild)).toMatchObject({
+      probes: { intervalMs: 1_000, targets: [{ timeoutMs: 1_000 }], rise: 100, fall: 100 },
+    });
+    const slow = { kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 3_600_000, timeoutMs: 3_600_000 };
+    expect(of(slow)).toMatchObject({ probes: { intervalMs: 3_600_000, targets: [{ timeoutMs: 60_000 }] } });
+  });
+});

@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest';
+import type { ConfigBatch } from '../../../src/api/config-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
+import { renderBatch } from '../../../src/grpc/render-config.ts';
+import { apiTypesOf } from '../../../src/http/api-types.ts';
+import { ConfigEvents } from '../../../src/http/config-events.ts';
+
+it('a stream of keys has one batch made, and the next one when that is taken', async () => {
+  let made = 0;
+  let isEnded = false;
+  const clusterId = 'c'.repeat(32);
+  async function* watch(): AsyncGenerator<ConfigBatch> {
+    try {
+      for (;;) {
+        made += 1;
+        const header = { revision: made, member: 'a', clusterId, consistency: 'stale', ageMs: 0 } as const;
+        yield { kind: 'delta', header, toRevision: made, entries: [], more: made === 1 };
+      }
+    } finally {
+      isEnded = true;
+    }
+  }
+  let wake: () => void = () => undefined;
+  const request = { namespace: 'default', prefix: '', resumeRevision: 0, clusterId: '' };
+  const caller = { actor: 'anonymous', origin: '' };
+  const types = apiTypesOf(fileDescriptors());
+  const events = new ConfigEvents({ config: { watch }, renderBatch }, types, request, caller, () => wake());
+  const next = async (): Promise<string> => {
+    const woken = new Promise<void>((resolve) => (wake = resolve));
+    expect(events.take()).toBe('');
+    expect(events.take()).toBe('');
+    await woken;
+    return must(events.take(), 'a batch');
+  };
+  expect(await next()).toMatch(/^data: .*"toRevision":"1".*\n\n$/);
+  expect(made).toBe(1);
+  expect(await next()).toMatch(new RegExp(`^id: 2-${clusterId}\ndata: .*\n\n$`));
+  expect(made).toBe(2);
+  events.close();
+  await Promise.resolve();
+  expect(isEnded).toBe(true);
+});

@@ -1,0 +1,115 @@
+import { describe, expect, it } from 'vitest';
+import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
+
+/** Cuts a member from these, both ways, or heals it. */
+function apart(cluster: MemoryCluster, id: string, how: 'cut' | 'heal'): void {
+  for (const other of othersOf(cluster, id)) {
+    cluster.network[how](id, other);
+    cluster.network[how](other, id);
+  }
+}
+
+describe('orders where members are missing', () => {
+  it('refuses a removal that would leave the dead to decide, however fresh their death', async () => {
+    for (const isLeader of [true, false]) {
+      const cluster = new MemoryCluster();
+      const first = await started(cluster);
+      await cluster.run(2_000);
+      const dead = isLeader ? first : followerOf(cluster, first);
+      cluster.kill(dead);
+      if (!isLeader) await cluster.run(100);
+      const leader = await cluster.leader();
+      const third = followerOf(cluster, leader);
+      const order = { kind: 'remove', memberId: third } as const;
+      expect(await refusalOf(cluster, cluster.replica(leader).admin.changeMembership(order, false))).toContain(
+        'QUORUM_AT_RISK',
+      );
+      expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+    }
+  });
+
+  it('promotes nobody who would leave no majority, forced or not', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    await cluster.join('d', { learner: true });
+    await cluster.until('a learner', () => (cluster.member('d').replica?.phase === 'serving' ? true : undefined));
+    cluster.kill('d');
+    cluster.kill(followerOf(cluster, leader));
+    const order = { kind: 'promote', memberId: 'd' } as const;
+    for (const force of [true, false]) {
+      const refusal = await refusalOf(cluster, cluster.replica(leader).admin.changeMembership(order, force));
+      expect(refusal).toContain('QUORUM_AT_RISK');
+    }
+    expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+  });
+
+  it('hands leadership to nobody who is not there, and writes go on meanwhile', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const [dead = '', third = ''] = othersOf(cluster, leader);
+    cluster.kill(dead);
+    const order = refusalOf(cluster, cluster.replica(leader).admin.transferLeadership(dead));
+    const beganMs = cluster.clock.monotonicMs();
+    expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+    expect(cluster.clock.monotonicMs() - beganMs).toBeLessThan(100);
+    expect(await order).toContain('TRANSFER_FAILED');
+    // Where nobody is named it goes to whoever is there.
+    expect(await cluster.outcome(cluster.replica(leader).admin.transferLeadership(''))).toBe(third);
+  });
+
+  it('says that a member is removed only once that is committed', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    await cluster.join('d', { learner: true });
+    await cluster.until('a learner', () => (cluster.member('d').replica?.phase === 'serving' ? true : undefined));
+    await cluster.run(500);
+    apart(cluster, leader, 'cut');
+    const order = { kind: 'remove', memberId: 'd' } as const;
+    const { admin } = cluster.replica(leader);
+    const first = refusalOf(cluster, admin.changeMembership(order, false));
+    await cluster.run(20);
+    expect(await refusalOf(cluster, admin.changeMembership(order, false))).not.toBe('no refusal');
+    expect(await first).not.toBe('no refusal');
+  });
+});
+
+describe('a member that was removed', () => {
+  it('lets nobody wait for what it cannot get any more', async () => {
+    const cluster = new MemoryCluster({ ids: ['a', 'b', 'c', 'd'] });
+    const leader = await started(cluster);
+    const gone = followerOf(cluster, leader);
+    const order = { kind: 'remove', memberId: gone } as const;
+    await cluster.outcome(cluster.replica(leader).admin.changeMembership(order, false));
+    const waited: number[] = [];
+    let open = 0;
+    const timed = async (call: Promise<unknown>): Promise<void> => {
+      const beganMs = cluster.clock.monotonicMs();
+      open++;
+      await call.catch(() => undefined);
+      open--;
+      waited.push(cluster.clock.monotonicMs() - beganMs);
+    };
+    const calls: Promise<void>[] = [];
+    while (cluster.member(gone).fatal.length === 0) {
+      calls.push(timed(cluster.replica(gone).readBarrier()), timed(cluster.register(gone, `w${calls.length}`)));
+      await cluster.run(100);
+    }
+    expect(open).toBe(0);
+    expect(Math.max(...waited)).toBeLessThan(700);
+  });
+});
+
+describe('a member that stops', () => {
+  it('answers a write that it had handed on', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const follower = followerOf(cluster, leader);
+    cluster.network.cut(leader, follower);
+    await cluster.run(5);
+    const write = refusalOf(cluster, cluster.execute(follower, { kind: 'grant-lease', ttlMs: 10_000 }, 'r1'));
+    await cluster.run(10);
+    await cluster.outcome(cluster.replica(follower).stop(100));
+    expect(await write).toContain('OUTCOME_UNKNOWN');
+  });
+});

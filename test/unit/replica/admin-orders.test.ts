@@ -1,0 +1,335 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { WireError } from '../../../src/base/wire-reader.ts';
+import { type Membership, votersOnly } from '../../../src/raft/membership.ts';
+import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
+import type { SoftState } from '../../../src/raft/types.ts';
+import { AdminOrders, ordersOpenMax } from '../../../src/replica/membership/admin-orders.ts';
+import type { ExecuteOutcome } from '../../../src/replica/forwarding/forward-codec.ts';
+import type { FormState, PeerStatus } from '../../../src/transport/types.ts';
+import {
+  decodeMembershipAnswer,
+  decodeOrder,
+  encodeOrder,
+  type HandedOrder,
+} from '../../../src/replica/membership/order-codec.ts';
+
+const record = (id: string): Membership['voters'][number] => ({
+  id,
+  directoryId: id.repeat(32),
+  peerAddress: `${id}:1`,
+});
+const three = votersOnly(['a', 'b', 'c'].map(record));
+
+const clusterId = '1'.repeat(32);
+const nobody = (): RollcallError => new RollcallError('NOT_SERVING', 'nobody is there');
+
+function formOf(memberId: string, phase: FormState['phase'], ofCluster: string = clusterId): FormState {
+  const directoryId = memberId.repeat(32);
+  const isFormed = phase === 'formed';
+  const named = { memberId, directoryId, phase, clusterId: isFormed ? ofCluster : '' };
+  return { ...named, initialMembers: [], members: [], levels: supportedLevels, replaces: '' };
+}
+
+function connectedPeer(memberId: string): PeerStatus {
+  const levels = supportedLevels;
+  const rest = { boot: 1, levels, clientAddress: '', lastHeardMs: 1, queuedBytes: 0, droppedBatches: 0 };
+  return { memberId, address: `${memberId}:1`, connected: true, ...rest };
+}
+
+/** A leader whose core takes every change, and commits what the test says. */
+class Bench {
+  readonly orders: AdminOrders;
+  soft: SoftState = { role: 'leader', term: 1, leader: 'a', ownTermCommitted: true };
+  asked: Uint8Array[] = [];
+  readonly proposed: MembershipChange[] = [];
+  /** Who answers at an address that is asked. */
+  found: FormState | undefined;
+  connected: string[] = [];
+  /** Peers were heard at 1. */
+  nowMs = 0;
+
+  get changes(): string[] {
+    return this.proposed.map(({ kind }) => kind);
+  }
+  index = 10;
+
+  constructor(ownAddress: string = '') {
+    this.orders = new AdminOrders({
+      memberId: 'a',
+      clusterId,
+      membership: three,
+      soft: () => this.soft,
+      featureLevel: () => supportedLevels.max,
+      observer: { event: () => undefined },
+      formState: () => formOf('a', 'formed'),
+      ownAddress,
+      consensus: {
+        askForm: () => (this.found === undefined ? Promise.reject(nobody()) : Promise.resolve(this.found)),
+        changeMembership: (changes) => {
+          this.proposed.push(...changes);
+          return Promise.resolve({ outcome: 'accepted', index: ++this.index, term: 1 });
+        },
+        raiseLevel: () => undefined,
+        transferLeadership: () => Promise.resolve({ accepted: true }),
+        status: () => ({ core: undefined, logBytes: 0, peers: this.connected.map(connectedPeer) }),
+      },
+      ask: (_to, request) => {
+        if (request.kind === 'order') this.asked.push(request.order);
+        return true;
+      },
+      timeoutTicks: 39,
+      silentTicksMax: 10,
+      tickMs: 50,
+      nowMs: () => this.nowMs,
+      onFatal: (error) => {
+        throw error;
+      },
+    });
+  }
+}
+
+async function told(promise: Promise<unknown>): Promise<string> {
+  return promise.then(
+    () => 'done',
+    (error: unknown) => (error instanceof RollcallError ? error.reason : String(error)),
+  );
+}
+
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+describe('AdminOrders', () => {
+  let bench: Bench;
+
+  beforeEach(() => {
+    bench = new Bench();
+  });
+
+  const promote = (): Promise<unknown> => bench.orders.changeMembership({ kind: 'promote', memberId: 'd' }, true);
+
+  it('ends an order once what it led to is committed and not joint, and not before', async () => {
+    const order = told(promote());
+    await settled();
+    const joint: Membership = { ...three, voters: [...three.voters, record('d')], outgoing: three.voters };
+    bench.orders.known({ inForce: joint, committed: joint, committedIndex: 11, cause: undefined });
+    bench.orders.known({ inForce: votersOnly(joint.voters), committed: joint, committedIndex: 0, cause: undefined });
+    let outcome = '';
+    order.then((value) => (outcome = value)).catch(() => undefined);
+    await settled();
+    expect(outcome).toBe('');
+    const last = votersOnly(joint.voters);
+    bench.orders.known({ inForce: last, committed: last, committedIndex: 12, cause: undefined });
+    expect(await order).toBe('done');
+    expect(bench.orders.voters).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  it('takes a replacement again that is under way', async () => {
+    const inForce: Membership = { ...votersOnly(['a', 'b', 'd'].map(record)), outgoing: three.voters };
+    bench.orders.known({ inForce, committed: three, committedIndex: 0, cause: undefined });
+    const again = told(bench.orders.changeMembership({ kind: 'replace', memberId: 'c', by: 'd' }, false));
+    await settled();
+    expect(bench.proposed).toEqual([{ kind: 'replace', id: 'c', by: record('d') }]);
+    const last: Membership = { ...votersOnly(inForce.voters), removedIds: ['c'] };
+    bench.orders.known({ inForce: last, committed: last, committedIndex: 12, cause: undefined });
+    expect(await again).toBe('done');
+  });
+
+  it('lets so many wait at once, of whatever kind, and refuses the next', async () => {
+    const waiting = Array.from({ length: ordersOpenMax - 1 }, () => told(promote()));
+    waiting.push(told(bench.orders.transferLeadership('b')));
+    // Not one of them has got as far as the core.
+    expect(await told(promote())).toBe('OVERLOADED');
+    expect(await told(bench.orders.transferLeadership('c'))).toBe('OVERLOADED');
+    const answers: ExecuteOutcome[] = [];
+    bench.orders.handle('b', encodeOrder({ kind: 'transfer', to: 'b' }), (outcome) => answers.push(outcome));
+    await settled();
+    expect(answers).toMatchObject([{ ok: false, error: { reason: 'OVERLOADED' } }]);
+    bench.orders.stop(new RollcallError('NOT_SERVING', 'stops'));
+    expect(new Set(await Promise.all(waiting))).toEqual(new Set(['NOT_SERVING']));
+    promote().catch(() => undefined);
+    await settled();
+    expect(bench.changes).toHaveLength(ordersOpenMax);
+  });
+
+  it('lets a member that has lost its directory take its own place, once nobody is heard there', async () => {
+    const by = { id: 'b.0a0a0a0a', directoryId: '0a'.repeat(16), peerAddress: 'b:1' };
+    bench.found = { ...formOf(by.id, 'joining'), directoryId: by.directoryId };
+    const refused = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'former-answers' } };
+    const add = (): Promise<unknown> => {
+      return bench.orders.changeMembership({ kind: 'add', peerAddress: 'b:1', autoPromote: true }, false);
+    };
+    const replace = (force: boolean): Promise<unknown> => {
+      return bench.orders.changeMembership({ kind: 'replace', memberId: 'b', by: by.id }, force);
+    };
+    // A leader that has just started may not have heard it yet.
+    await expect(add()).rejects.toMatchObject(refused);
+    for (let tick = 1; tick <= 40; tick++) bench.orders.tick(tick);
+    bench.connected = ['b', 'c'];
+    await expect(add()).rejects.toMatchObject(refused);
+    bench.connected = ['c'];
+    void told(add());
+    await settled();
+    expect(bench.proposed.splice(0)).toEqual([{ kind: 'add-learner', member: by, autoPromote: false }]);
+    const inForce: Membership = { ...three, learners: [{ ...by, autoPromote: false }] };
+    bench.orders.known({ inForce, committed: inForce, committedIndex: 11, cause: undefined });
+    bench.connected = ['b', 'c'];
+    await expect(replace(false)).rejects.toMatchObject(refused);
+    void told(replace(true));
+    await settled();
+    expect(bench.proposed).toEqual([{ kind: 'replace', id: 'b', by }]);
+  });
+
+  it('records an address for whoever hands it on, and for nobody else', async () => {
+    bench.orders.handle('b', encodeOrder({ kind: 'move', peerAddress: 'b:2' }), () => undefined);
+    await settled();
+    expect(bench.proposed).toEqual([{ kind: 'set-address', id: 'b', peerAddress: 'b:2' }]);
+  });
+
+  it('tells the leader where it is itself, and again only after a while', async () => {
+    bench = new Bench('a:9');
+    bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
+    bench.orders.known({ inForce: three, committed: three, committedIndex: 0, cause: undefined });
+    for (let tick = 1; tick <= 39; tick++) bench.orders.tick(tick);
+    expect(bench.asked.map(decodeOrder)).toEqual([{ kind: 'move', peerAddress: 'a:9' }]);
+    bench.orders.tick(40);
+    expect(bench.asked).toHaveLength(2);
+    const moved = votersOnly(three.voters.map((one) => (one.id === 'a' ? { ...one, peerAddress: 'a:9' } : one)));
+    bench.orders.known({ inForce: moved, committed: moved, committedIndex: 12, cause: undefined });
+    for (let tick = 41; tick <= 200; tick++) bench.orders.tick(tick);
+    expect(bench.asked).toHaveLength(2);
+  });
+
+  it('says that the outcome is unknown at its deadline, and when another leads', async () => {
+    const late = told(promote());
+    await settled();
+    for (let tick = 1; tick <= 39; tick++) bench.orders.tick(tick);
+    expect(await late).toBe('OUTCOME_UNKNOWN');
+    const lost = told(promote());
+    await settled();
+    bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
+    bench.orders.roleChanged();
+    expect(await lost).toBe('OUTCOME_UNKNOWN');
+  });
+
+  it('refuses what would leave no majority that is there, by what is heard from now on', async () => {
+    const removed = (): Promise<string> =>
+      told(bench.orders.changeMembership({ kind: 'remove', memberId: 'b' }, false));
+    // Heard before the order, and not after it.
+    [bench.connected, bench.nowMs] = [['b', 'c'], 1];
+    const refused = removed();
+    await settled();
+    for (let tick = 1; tick <= 10; tick++) bench.orders.tick(tick);
+    expect(await refused).toBe('QUORUM_AT_RISK');
+    expect(bench.changes).toEqual([]);
+    [bench.connected, bench.nowMs] = [[], 0];
+    const taken = removed();
+    await settled();
+    bench.connected = ['c'];
+    bench.orders.tick(11);
+    await settled();
+    expect(bench.changes).toEqual(['remove']);
+    bench.orders.stop(new RollcallError('NOT_SERVING', 'stops'));
+    expect(await taken).toBe('NOT_SERVING');
+  });
+
+  it('asks nobody any more once it has lost the lead', async () => {
+    const orders = [
+      bench.orders.changeMembership({ kind: 'remove', memberId: 'b' }, false),
+      bench.orders.transferLeadership('b'),
+    ].map(told);
+    await settled();
+    bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
+    bench.orders.roleChanged();
+    expect(await Promise.all(orders)).toEqual(['NOT_PROPOSED', 'NOT_PROPOSED']);
+  });
+
+  it('asks at the address who is there, and takes nobody in who is not to be', async () => {
+    const added = (): Promise<string> =>
+      told(bench.orders.changeMembership({ kind: 'add', peerAddress: 'd:1', autoPromote: true }, false));
+    expect(await added()).toBe('MEMBERSHIP_REFUSED');
+    bench.found = formOf('d', 'forming');
+    expect(await added()).toBe('MEMBERSHIP_REFUSED');
+    bench.found = formOf('d', 'formed', '2'.repeat(32));
+    expect(await added()).toBe('MEMBERSHIP_REFUSED');
+    expect(bench.changes).toEqual([]);
+    bench.found = formOf('d', 'joining');
+    added().catch(() => undefined);
+    await settled();
+    expect(bench.changes).toEqual(['add-learner']);
+  });
+
+  it('records another address of a member only where it is not reached at the one that is recorded', async () => {
+    const added = (): Promise<string> =>
+      told(bench.orders.changeMembership({ kind: 'add', peerAddress: 'elsewhere:1', autoPromote: true }, false));
+    bench.found = formOf('b', 'formed');
+    bench.connected = ['b'];
+    expect(await added()).toBe('done');
+    expect(bench.changes).toEqual([]);
+    bench.connected = [];
+    added().catch(() => undefined);
+    await settled();
+    expect(bench.changes).toEqual(['set-address']);
+  });
+
+  it('tells how a handover ended', async () => {
+    bench.connected = ['b', 'c'];
+    const done = told(bench.orders.transferLeadership('b'));
+    const failed = told(bench.orders.transferLeadership('c'));
+    await settled();
+    bench.orders.transfersEnded([
+      { to: 'c', outcome: 'timed-out' },
+      { to: 'b', outcome: 'transferred' },
+    ]);
+    expect([await done, await failed]).toEqual(['done', 'TRANSFER_FAILED']);
+  });
+
+  it('does nothing for a peer that takes it for the leader', async () => {
+    bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
+    const answers: ExecuteOutcome[] = [];
+    bench.orders.handle('b', encodeOrder({ kind: 'transfer', to: 'b' }), (outcome) => answers.push(outcome));
+    await settled();
+    expect(answers).toMatchObject([{ ok: false, error: { reason: 'NOT_PROPOSED' } }]);
+  });
+
+  it('hands an order to the leader', async () => {
+    bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
+    promote().catch(() => undefined);
+    await settled();
+    expect(bench.asked.map(decodeOrder)).toEqual([
+      { kind: 'membership', order: { kind: 'promote', memberId: 'd' }, force: true },
+    ]);
+  });
+});
+
+describe('the form of orders between members', () => {
+  const orders: HandedOrder[] = [
+    { kind: 'membership', order: { kind: 'add', peerAddress: 'd:1', autoPromote: false }, force: false },
+    { kind: 'membership', order: { kind: 'remove', memberId: 'b' }, force: true },
+    { kind: 'membership', order: { kind: 'replace', memberId: 'b', by: 'd' }, force: false },
+    { kind: 'transfer', to: '' },
+    { kind: 'move', peerAddress: 'a:2' },
+  ];
+
+  it.each(orders)('keeps %j', (order) => {
+    expect(decodeOrder(encodeOrder(order))).toEqual(order);
+  });
+
+  it.each([
+    '',
+    '{}',
+    '[]',
+    'null',
+    '{"kind":"transfer"}',
+    '{"kind":"transfer","to":7}',
+    '{"kind":"transfer","to":"b","more":1}',
+    '{"kind":"move","peerAddress":""}',
+    '{"kind":"move","memberId":"b","peerAddress":"a:2"}',
+    '{"kind":"membership","order":{"kind":"remove"},"force":true}',
+    '{"kind":"membership","order":{"kind":"expel","memberId":"b"},"force":true}',
+    '{"kind":"membership","order":{"kind":"remove","memberId":"b"},"force":"yes"}',
+  ])('takes no %s', (text) => {
+    expect(() => decodeOrder(Buffer.from(text))).toThrow(WireError);
+    expect(() => decodeMembershipAnswer(Buffer.from(text))).toThrow(WireError);
+  });
+});

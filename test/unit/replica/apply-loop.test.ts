@@ -1,0 +1,77 @@
+import { expect, it } from 'vitest';
+import { ApplyLoop } from '../../../src/replica/serving/apply-loop.ts';
+import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+function entry(index: number): Entry {
+  return { index, term: 1, hash: '0'.repeat(16), data: new Uint8Array() };
+}
+
+async function pass(clock: ManualClock): Promise<void> {
+  for (let i = 0; i < 5; i++) {
+    clock.advance(1);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+it('goes on behind a state that was on its way when the member fenced itself', async () => {
+  const clock = new ManualClock();
+  const failures: unknown[] = [];
+  const applied: number[] = [];
+  const apply = new ApplyLoop(new RegistryState(), {
+    clock,
+    onEntry: ({ index }) => applied.push(index),
+    onSlice: () => undefined,
+    onReplaced: () => undefined,
+    mayApply: () => true,
+    onFatal: (error) => failures.push(error),
+  });
+  const installed = new RegistryState();
+  installed.apply(entry(1));
+  let finish: () => void = () => undefined;
+  apply.replace(() => new Promise((resolve) => (finish = () => resolve(installed))));
+  apply.hold();
+  finish();
+  await pass(clock);
+  apply.push([entry(2)]);
+  expect(applied).toEqual([2]);
+  // The next time no state is coming.
+  apply.hold();
+  apply.push([entry(3)]);
+  await pass(clock);
+  expect(applied).toEqual([2]);
+  expect(failures).toEqual([]);
+});
+
+it('applies for longer in a turn that other work has made long', () => {
+  let nowMs = 0;
+  const clock = Object.assign(new ManualClock(), { monotonicMs: () => nowMs });
+  let nextTurn = (): void => undefined;
+  clock.nextTurn = (callback) => {
+    nextTurn = callback;
+    return { cancel: () => undefined };
+  };
+  const slices: number[] = [];
+  let count = 0;
+  const apply = new ApplyLoop(new RegistryState(), {
+    clock,
+    onEntry: () => {
+      nowMs += 1;
+      count += 1;
+    },
+    onSlice: () => {
+      slices.push(count);
+      count = 0;
+    },
+    onReplaced: () => undefined,
+    mayApply: () => true,
+    onFatal: (error) => expect.unreachable(String(error)),
+  });
+  apply.push(Array.from({ length: 500 }, (_, at) => entry(at + 1)));
+  for (const otherWorkMs of [1, 60, 5_000, 1]) {
+    nowMs += otherWorkMs;
+    nextTurn();
+  }
+  expect(slices).toEqual([9, 9, 31, 101, 9]);
+});

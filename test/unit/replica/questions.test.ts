@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { RollcallError } from '../../../src/base/errors.ts';
+import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
+import { othersOf, started } from './cluster-helpers.ts';
+
+it('a part of one member asks the same part of another, and gets no answer if there is none', async () => {
+  const cluster = new MemoryCluster();
+  const leader = await started(cluster);
+  const [follower = '', silent = ''] = othersOf(cluster, leader);
+  for (const id of [leader, follower]) {
+    cluster.replica(id).onQuestion('explain', async (from, question) => {
+      if (question.length === 0) throw new RollcallError('NO_LEADER', 'not now');
+      return Buffer.from(`${id} to ${from}: ${Buffer.from(question).toString()}`);
+    });
+  }
+  const ask = async (to: string, question: string): Promise<string | undefined> => {
+    const answer = cluster.replica(follower).ask(to, 'explain', Buffer.from(question));
+    const bytes = await cluster.outcome(answer);
+    return bytes === undefined ? undefined : Buffer.from(bytes).toString();
+  };
+  expect(await ask(leader, 'why?')).toBe(`${leader} to ${follower}: why?`);
+  expect(await ask(follower, 'why?')).toBe(`${follower} to ${follower}: why?`);
+  expect(await ask(leader, '')).toBeUndefined();
+  expect(await ask(silent, 'why?')).toBeUndefined();
+  cluster.crash(must(leader, 'leader'));
+  expect(await ask(leader, 'why?')).toBeUndefined();
+  await cluster.stop();
+});

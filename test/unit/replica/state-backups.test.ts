@@ -1,0 +1,102 @@
+// A backup holds everything acknowledged before it was asked for, and nothing that its member must not vouch for.
+import { describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import type { BackupPart } from '../../../src/replica/types.ts';
+import { type BackupHead, readBackup } from '../../../src/storage/backup-file.ts';
+import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
+import { followerOf, refusalOf, started } from './cluster-helpers.ts';
+
+const version = '9.9.9';
+
+async function* chunksOf(parts: readonly BackupPart[]): AsyncGenerator<Uint8Array, void, undefined> {
+  for (const { data } of parts) yield data;
+}
+
+async function readAll(cluster: MemoryCluster, member: string): Promise<BackupPart[]> {
+  const parts: BackupPart[] = [];
+  const open = cluster.replica(member).backup(version);
+  for (;;) {
+    const next = await cluster.outcome(open.next());
+    if (next.done === true) return parts;
+    parts.push(next.value);
+  }
+}
+
+async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHead; keys: string[] }> {
+  let head: BackupHead | undefined;
+  const keys: string[] = [];
+  for await (const pairs of readBackup(chunksOf(parts), (found) => (head = found))) {
+    keys.push(...pairs.map(({ key }) => key));
+  }
+  return { head: must(head, 'head of a backup'), keys };
+}
+
+describe('a backup of a follower', () => {
+  it('holds what was acknowledged elsewhere just before, and says where it comes from', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const follower = followerOf(cluster, leader);
+    for (let i = 0; i < 50; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 20_000));
+    const parts = await readAll(cluster, follower);
+    const { head, keys } = await contentOf(parts);
+    expect(keys.filter((key) => /i-\d+$/.test(key)).length).toBeGreaterThanOrEqual(50);
+    const { clusterId, state } = cluster.replica(follower);
+    expect(head).toMatchObject({ clusterId, memberId: follower, version, featureLevel: state.featureLevel });
+    expect(head.revision).toBe(state.position.revision);
+    const bytes = parts.reduce((sum, { data }) => sum + data.length, 0);
+    expect(parts[0]?.expectedBytes).toBeGreaterThan(bytes / 2);
+    expect(parts[0]?.expectedBytes).toBeLessThan(bytes * 2);
+    expect(parts.slice(1).filter(({ expectedBytes }) => expectedBytes !== 0)).toEqual([]);
+    await cluster.stop();
+  });
+
+  it('is of one moment, whatever is written while it is read', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    for (let i = 0; i < 30; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 50_000));
+    const { revision } = cluster.replica(leader).state.position;
+    const open = cluster.replica(leader).backup(version);
+    const parts = [must((await cluster.outcome(open.next())).value ?? undefined, 'first part')];
+    for (let i = 0; i < 30; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 10));
+    const read = () => cluster.outcome(open.next());
+    for (let next = await read(); next.done !== true; next = await read()) parts.push(next.value);
+    expect((await contentOf(parts)).head.revision).toBe(revision);
+    expect(cluster.replica(leader).state.position.revision).toBe(revision + 30);
+    await cluster.stop();
+  });
+});
+
+describe('a member refuses a backup', () => {
+  it('beyond two at a time, until one has ended, also in the middle', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const open = [1, 2].map(() => cluster.replica(leader).backup(version));
+    for (const each of open) await cluster.outcome(each.next());
+    await expect(cluster.outcome(cluster.replica(leader).backup(version).next())).rejects.toThrow(
+      /making 2 backups, the maximum; wait for one, or ask another member/,
+    );
+    await cluster.outcome(must(open[0], 'backup').return());
+    expect((await contentOf(await readAll(cluster, leader))).head.memberId).toBe(leader);
+    await cluster.stop();
+  });
+
+  it('without a leader, since it may lack what others have acknowledged', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const follower = followerOf(cluster, leader);
+    for (const { id } of cluster.members) if (id !== follower) cluster.crash(id);
+    expect(await refusalOf(cluster, cluster.replica(follower).backup(version).next())).toBe('NO_LEADER');
+    await cluster.stop();
+  });
+
+  it('that it has begun, when it stops', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    for (let i = 0; i < 30; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 50_000));
+    const replica = cluster.replica(leader);
+    const open = replica.backup(version);
+    await cluster.outcome(open.next());
+    await cluster.stop();
+    expect(await refusalOf(cluster, open.next())).toBe('NOT_SERVING');
+  });
+});

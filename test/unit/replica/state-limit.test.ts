@@ -1,0 +1,82 @@
+// All members would run out of memory at the same entry: the leader refuses what would add to a full registry.
+import { expect, it } from 'vitest';
+import { growthBounds } from '../../../src/replica/refusals.ts';
+import type { Registry } from '../../../src/state-machine/interfaces.ts';
+import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import type { CommandBody } from '../../../src/state-machine/types.ts';
+import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
+import { followerOf, refusalOf, started } from './cluster-helpers.ts';
+
+it('a full registry refuses what adds to it, on every member, and takes removals', async () => {
+  const stateBytesMax = 64 * 1024;
+  const cluster = new MemoryCluster({ stateBytesMax });
+  const leader = await started(cluster);
+  const follower = followerOf(cluster, leader);
+  let registered = 0;
+  const isTaken = async (): Promise<boolean> =>
+    (await refusalOf(cluster, cluster.register(follower, `i-${registered}`, 1_000))) === 'no refusal';
+  while (registered < 100 && (await isTaken())) registered++;
+  const bytes = cluster.replica(leader).state.storedBytes;
+  expect([registered > 10, bytes >= stateBytesMax, bytes < stateBytesMax + 10_000]).toEqual([true, true, true]);
+  expect(await refusalOf(cluster, cluster.register(leader, 'further'))).toBe('OVERLOADED');
+  await expect(cluster.outcome(cluster.register(leader, 'further'))).rejects.toThrow(/storage.stateBytesMax is 65536/);
+  const name = { namespace: 'default', service: 's', id: 'i-0' };
+  await cluster.outcome(cluster.execute(follower, { kind: 'deregister', name, incarnation: 0 }));
+  expect(cluster.replica(leader).state.counts().instances).toBe(registered - 1);
+  await cluster.stop();
+});
+
+/** Members whose states say that they have so many leases or services. */
+function clusterOf(said: { leases?: number; services?: number }): MemoryCluster {
+  class FullState extends RegistryState {
+    override counts(): ReturnType<Registry['counts']> {
+      return { ...super.counts(), ...said };
+    }
+  }
+  return new MemoryCluster({ createState: () => new FullState() });
+}
+
+it('a registry with leasesMax leases grants no further one, on every member, and takes everything else', async () => {
+  const said = { leases: 0 };
+  const cluster = clusterOf(said);
+  const leader = await started(cluster);
+  const name = { namespace: 'default', service: 's', id: 'i' };
+  const instance = { name, spec: new Uint8Array(1), ifAbsent: false, ifIncarnation: 0 };
+  const lifetime = { kind: 'ttl', ttlMs: 60_000 } as const;
+  const granting: readonly CommandBody[] = [
+    { kind: 'grant-lease', ttlMs: 60_000 },
+    { kind: 'open-session', ttlMs: 60_000 },
+    { kind: 'register', ...instance, lifetime },
+    { kind: 'batch-register', items: [{ ...instance, keepEqual: false }], lifetime },
+  ];
+  const outcomes = async (member: string): Promise<string[]> => {
+    const found: string[] = [];
+    for (const body of granting) found.push(await refusalOf(cluster, cluster.execute(member, body)));
+    return found;
+  };
+  for (const member of [leader, followerOf(cluster, leader)]) {
+    said.leases = growthBounds.leasesMax - 1;
+    expect(await outcomes(member)).toEqual(granting.map(() => 'no refusal'));
+    said.leases = growthBounds.leasesMax;
+    expect(await outcomes(member)).toEqual(granting.map(() => 'OVERLOADED'));
+    expect(await refusalOf(cluster, cluster.register(member, 'persistent'))).toBe('no refusal');
+  }
+  await cluster.stop();
+});
+
+it('a registry with servicesMax services takes no instance of a further one', async () => {
+  const said = { services: growthBounds.servicesMax - 1 };
+  const cluster = clusterOf(said);
+  const leader = await started(cluster);
+  const register = (service: string): Promise<string> => {
+    const name = { namespace: 'default', service, id: 'i' };
+    const instance = { name, spec: new Uint8Array(1), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
+    const body = { kind: 'batch-register', items: [instance], lifetime: { kind: 'persistent' } } as const;
+    return refusalOf(cluster, cluster.execute(leader, body));
+  };
+  expect(await register('last')).toBe('no refusal');
+  said.services = growthBounds.servicesMax;
+  expect(await register('last')).toBe('no refusal');
+  expect(await register('further')).toBe('OVERLOADED');
+  await cluster.stop();
+});

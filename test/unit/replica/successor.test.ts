@@ -1,0 +1,92 @@
+import { describe, expect, it } from 'vitest';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import type { ReplicaEvent } from '../../../src/replica/events.ts';
+import { watchForSuccessor } from '../../../src/replica/membership/successor.ts';
+import type { FormState } from '../../../src/transport/types.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const electionTimeoutMs = 1_000;
+const members = ['a', 'b', 'c'].map((id) => ({ id, directoryId: id.repeat(32), peerAddress: `${id}:1` }));
+
+function memberOf(memberId: string, clusterId: string, replaces = ''): FormState {
+  const named = { memberId, directoryId: memberId.repeat(32), phase: 'formed', clusterId, replaces } as const;
+  return { ...named, initialMembers: members, members, levels: supportedLevels };
+}
+
+/** Member a of a cluster, among others that say what the test has them say. */
+class Watching {
+  readonly clock = new ManualClock();
+  readonly says = new Map<string, FormState>();
+  readonly events: ReplicaEvent[] = [];
+  hasLeader = true;
+  stopping = false;
+  /** Why it has ended. */
+  ended = '';
+
+  constructor(own: FormState) {
+    watchForSuccessor({
+      clock: this.clock,
+      consensus: {
+        askForm: (address) => {
+          const answer = this.says.get(address.slice(0, 1));
+          return answer === undefined ? Promise.reject(new Error('silent')) : Promise.resolve(answer);
+        },
+      },
+      memberId: own.memberId,
+      clusterId: own.clusterId,
+      electionTimeoutMs,
+      own: () => own,
+      hasLeader: () => this.hasLeader,
+      isStopping: () => this.stopping || this.ended !== '',
+      onEvent: (event) => this.events.push(event),
+      onReplaced: ({ message }) => {
+        this.ended = message;
+      },
+    });
+  }
+
+  async pass(seconds: number): Promise<void> {
+    for (let i = 0; i < seconds; i += 1) {
+      this.clock.advance(1_000);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  }
+}
+
+describe('a member whose cluster was replaced', () => {
+  it('ends without a leader, and says which cluster to join', async () => {
+    const watching = new Watching(memberOf('a', 'old'));
+    watching.hasLeader = false;
+    await watching.pass(30);
+    expect(watching.ended).toBe('');
+    watching.says.set('b', memberOf('b', 'new', 'old'));
+    await watching.pass(11);
+    expect(watching.ended).toContain('cluster old was replaced by new, says member b');
+    expect(watching.ended).toContain('start it with an empty one');
+  });
+
+  it('goes on with a leader, and tells the operator once a minute while both run', async () => {
+    const watching = new Watching(memberOf('a', 'old'));
+    watching.says.set('b', memberOf('b', 'new', 'old'));
+    watching.says.set('c', memberOf('c', 'old'));
+    await watching.pass(130);
+    const heard = { kind: 'two-clusters', other: 'new', member: 'b' };
+    expect([watching.ended, ...watching.events]).toEqual(['', heard, heard]);
+    watching.says.delete('b');
+    await watching.pass(130);
+    expect(watching.events).toHaveLength(2);
+  });
+});
+
+it('a member of the new cluster tells the operator if the former one runs, and goes on', async () => {
+  const watching = new Watching(memberOf('a', 'new', 'old'));
+  watching.says.set('b', memberOf('b', 'new', 'old'));
+  await watching.pass(61);
+  expect(watching.events).toEqual([]);
+  watching.says.set('c', memberOf('c', 'old'));
+  await watching.pass(61);
+  expect([watching.ended, ...watching.events]).toEqual(['', { kind: 'two-clusters', other: 'old', member: 'c' }]);
+  watching.stopping = true;
+  await watching.pass(130);
+  expect(watching.events).toHaveLength(1);
+});

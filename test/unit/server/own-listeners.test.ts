@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { ownListeners } from '../../../src/server/own-listeners.ts';
+
+it('a member that listens on all addresses names each of them, and where it says that it can be reached', () => {
+  const listening = [
+    { host: '0.0.0.0', port: 7_400 },
+    { host: '10.0.0.7', port: 7_401 },
+  ];
+  const listeners = ownListeners(listening, ['a.example:7400', '']);
+  expect(listeners).toContainEqual({ host: 'a.example', port: 7_400 });
+  expect(listeners).toContainEqual({ host: '127.0.0.1', port: 7_400 });
+  expect(listeners).toContainEqual({ host: '10.0.0.7', port: 7_401 });
+  expect(listeners.some(({ host }) => host === '0.0.0.0')).toBe(false);
+});

@@ -1,0 +1,11 @@
+import { expect, it } from 'vitest';
+import { logLineOf } from '../../../src/server/replica-log.ts';
+import { PeerRefusal } from '../../../src/transport/peer-refusal.ts';
+
+it('warns of a peer that cannot be reached, and not of one that starts or stops', () => {
+  const levelOf = (reason: string): string => logLineOf({ kind: 'unreachable', peer: 'b', reason }, 100).level;
+  const refusals = (['not-ready', 'stopping', 'removed', 'wrong-cluster'] as const).map(
+    (reason) => new PeerRefusal(reason, 'why').message,
+  );
+  expect([...refusals, 'connect ECONNREFUSED'].map(levelOf)).toEqual(['info', 'info', 'warn', 'warn', 'warn']);
+});

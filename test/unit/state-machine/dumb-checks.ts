@@ -1,0 +1,55 @@
+import type { BatchItem, CommandResult, Lifetime, Verdict } from '../../../src/state-machine/types.ts';
+import { type DumbInstance, viewOf } from './dumb-encodings.ts';
+import type { DumbRegistry } from './dumb-registry.ts';
+
+/** Why the conditions of a registration refuse it. */
+export function refusedBy(
+  dumb: DumbRegistry,
+  { name, ifAbsent, ifIncarnation }: BatchItem,
+  path: string,
+  at: number,
+): CommandResult | undefined {
+  const there = dumb.find(name)?.incarnation ?? 0;
+  if (there > 0 && ifAbsent) {
+    return dumb.refused('ALREADY_REGISTERED', `${path}if_absent`, 'instance-there', there, at);
+  }
+  if (ifIncarnation === 0 || there === ifIncarnation) return undefined;
+  const field = `${path}if_incarnation`;
+  if (there === 0) return dumb.refused('UNKNOWN_INSTANCE', field, 'instance-absent', 0, at);
+  return dumb.refused('SUPERSEDED', field, 'instance-there', there, at);
+}
+
+/** Why its lease refuses a registration. */
+export function leaseRefused(dumb: DumbRegistry, lifetime: Lifetime): CommandResult | undefined {
+  if (lifetime.kind !== 'lease') return undefined;
+  const isSession = dumb.session(lifetime.leaseId) !== undefined;
+  if (dumb.lease(lifetime.leaseId)?.end === '' && !isSession) return undefined;
+  return dumb.refused('UNKNOWN_LEASE', 'lease_id', isSession ? 'lease-of-session' : 'lease-absent');
+}
+
+/** As many of these as have room in one revision, but at least one. */
+export function fittingOf({ bounds, featureLevel }: DumbRegistry, members: readonly DumbInstance[]): DumbInstance[] {
+  const sizes = members.map((member) => viewOf(member).length);
+  return members.slice(0, bounds.eventsPerRevisionMax).filter((_, i) => {
+    const sum = sizes.slice(0, i + 1).reduce((before, size) => before + size, 0);
+    return featureLevel < 8 || i === 0 || sum <= bounds.revisionBytesMax;
+  });
+}
+
+/** The instances that verdicts change, as they are afterwards but for their revision. */
+export function judged(dumb: DumbRegistry, verdicts: readonly Verdict[], wallMs: number): DumbInstance[] {
+  return verdicts.flatMap(({ name, incarnation, specRevision, failure }) => {
+    const old = dumb.find(name);
+    if (old?.incarnation !== incarnation || specRevisionOf(old) !== specRevision) return [];
+    if ((old.failure === 0) === (failure === 0)) return [];
+    const failingSinceMs = failure === 0 ? 0 : wallMs;
+    return [{ ...old, failure, failingSinceMs, specRevision, modifyTimeMs: wallMs }];
+  });
+}
+
+export function specRevisionOf({
+  specRevision,
+  modifyRevision,
+}: Pick<DumbInstance, 'specRevision' | 'modifyRevision'>): number {
+  return specRevision === 0 ? modifyRevision : specRevision;
+}

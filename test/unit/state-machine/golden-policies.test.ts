@@ -1,0 +1,52 @@
+// The formats of policies and of the marks of routes, as in golden.test.ts.
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { encodePolicyCommand, type PolicyCommand, policyHistory } from '../../../src/state-machine/policy-table.ts';
+import { routeMarkOf } from '../../../src/state-machine/view-codec.ts';
+import { registerBody } from '../../kit/doubles/registry-driver.ts';
+import { golden } from '../../kit/project/golden.ts';
+import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
+
+it('golden files of policies, which feature level 8 brought', () => {
+  const web = { namespace: 'default', service: 'web' };
+  const changes: Readonly<Record<string, PolicyCommand>> = {
+    tls: {
+      kind: 'set',
+      ...web,
+      policy: { kind: 'tls', trust: 'ca', certificate: 'own', names: ['web', 'spiffe://a/web'] },
+    },
+    route: {
+      kind: 'set',
+      ...web,
+      policy: { kind: 'route', shares: [{ version: 'v2', percent: 10 }], reviewAfterMs: 1_000 },
+    },
+    remote: {
+      kind: 'set',
+      namespace: '',
+      service: 'eu',
+      policy: { kind: 'remote', servers: ['a:1', 'b:1'], ca: 'PEM', gateway: 'g:2' },
+    },
+    fallback: { kind: 'set', ...web, policy: { kind: 'fallback', clusters: ['eu', 'us'], atLeast: 5 } },
+    // The route is in force, so it stays.
+    forget: { kind: 'forget-route', ...web },
+  };
+  const commands = new Map(Object.entries(changes).map(([key, each]) => [key, encodePolicyCommand(each)]));
+  const driver = new Driver();
+  driver.raiseLevel(8);
+  for (const command of golden('policies-v8.hex', commands).values()) {
+    driver.apply({ kind: 'change-table', table: 'policies', command });
+  }
+  for (const id of ['v1', 'v2']) driver.apply(registerBody({ ...web, id }, id));
+  const records = [...driver.flush()].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const { state, stateHash } = reload(golden('state-policies-v8.hex', new Map(records)), driver.state.position);
+  expect(stateHash).toBe(driver.state.stateHash());
+  expect(policyHistory(state.table('policies'), web).map(({ policy }) => policy.kind)).toEqual([
+    'fallback',
+    'route',
+    'tls',
+  ]);
+  expect(['v1', 'v2'].map((id) => routeMarkOf(must(state.view('default', 'web', id), id)))).toEqual([
+    { percent: 90, named: false },
+    { percent: 10, named: true },
+  ]);
+});

@@ -1,0 +1,74 @@
+import { expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { syncConfigOf, syncSchema } from '../../../src/sync/config.ts';
+import { statusIn } from '../../../src/sync/status.ts';
+import { readText } from '../../kit/project/project.ts';
+
+const configOf = (registry: string, name = 'a') =>
+  syncConfigOf(`registries:\n  ${name}: {${registry}}`, 'etc/sync.yaml', '/', {});
+
+it('the example has every key of a registry, with its default', () => {
+  const text = readText('cluster-configs/sync.yaml');
+  const [example] = syncConfigOf(text, 'sync.yaml', '/', {}).registries;
+  const least = 'kind: consul, url: "http://127.0.0.1:8500", import: ["*"], export: ["*"]';
+  expect(example).toEqual(configOf(least, 'consul').registries[0]);
+  const { registries } = parse(text) as { registries: { consul: object } };
+  expect(Object.keys(registries.consul)).toEqual(Object.keys(syncSchema.shape.registries.valueType.shape));
+});
+
+it('files are relative to the configuration, and a pod brings its own', () => {
+  expect(configOf('kind: consul, url: "https://c", tokenFile: t').registries).toMatchObject([{ tokenFile: '/etc/t' }]);
+  expect(configOf('kind: kubernetes').registries).toMatchObject([
+    { url: 'https://kubernetes.default.svc', ca: '/var/run/secrets/kubernetes.io/serviceaccount/ca.crt' },
+  ]);
+});
+
+it.each([
+  ['kind: consol', /registries\.a\.kind.* one of consul/],
+  ['kind: consul', /registries\.a\.url.* is no URL/],
+  ['kind: consul, url: "http://c", imports: []', /imports.* import/],
+  ['kind: consul, url: "http://c", import: web', /import.* write a list/],
+  ['kind: consul, url: "http://c", import: ["*-api"]', /its beginning and "\*"/],
+  ['kind: consul, url: "http://c", rename: {a: x, b: x}', /two services the same name/],
+  ['kind: consul, url: "http://c", certificate: c.crt', /and `key` belong together/],
+  ['kind: eureka, url: "http://me:secret@e/eureka"', /^(?!.*secret).*write `user` and `passwordFile`/s],
+  ['kind: eureka, url: "http://e/eureka", export: [web]', /export.* is not possible for eureka/],
+  ['kind: zookeeper, url: "zk://z:2181"', /write host:port of each/],
+  ['kind: zookeeper, url: "z:2181", scope: services/', /scope.* is no path/],
+  ['kind: etcd, url: "http://e", tokenFile: t', /tokenFile.* has no effect for etcd/],
+])('%s is refused with its key and the next step', (registry, message) => {
+  expect(() => configOf(registry)).toThrow(message);
+});
+
+it('the name of a registry has at most 40 characters', () => {
+  expect(configOf('kind: kubernetes', 'a'.repeat(40)).registries).toHaveLength(1);
+  expect(() => configOf('kind: kubernetes', 'a'.repeat(41))).toThrow('is no name for a registry');
+});
+
+it('a file has 1 to 100 registries', () => {
+  const read = (count: number): unknown => {
+    const registries = Object.fromEntries(Array.from({ length: count }, (_, i) => [`r${i}`, { kind: 'kubernetes' }]));
+    return syncConfigOf(JSON.stringify({ registries }), 'sync.yaml', '/', {}).registries;
+  };
+  expect(read(100)).toHaveLength(100);
+  for (const count of [0, 101]) expect(() => read(count)).toThrow('name 1 to 100');
+});
+
+it('a list has at most 10,000 services', () => {
+  const listing = (count: number): string => `kind: kubernetes, import: [${'a,'.repeat(count)}]`;
+  expect(configOf(listing(10_000)).registries[0]?.import).toHaveLength(10_000);
+  expect(() => configOf(listing(10_001))).toThrow('has more than 10000 names');
+});
+
+it('a status that others have written gives nothing, or fields of the right types', () => {
+  expect(['', 'null', '[]', '{"kind": 1}'].map((text) => statusIn('a', text))).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    undefined,
+  ]);
+  const directions = [null, { direction: 'import', copies: '7', waiting: [{ reason: 'new' }], leftOutInstances: [7] }];
+  expect(statusIn('a', JSON.stringify({ kind: 'consul', directions }))?.directions).toMatchObject([
+    { copies: 0, waiting: [], leftOutInstances: [{ id: '' }] },
+  ]);
+});

@@ -1,0 +1,33 @@
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import type { PeerIdentity } from '../../../src/transport/peer-codec.ts';
+import type { LocalIdentity } from '../../../src/transport/types.ts';
+
+/** Member a, at whose gate the others call. */
+export const local: LocalIdentity = {
+  clusterId: 'c1',
+  memberId: 'a',
+  directoryId: 'da',
+  boot: 5,
+  startId: 50,
+  clientAddress: 'h:1',
+  peerAddress: '',
+  startIndex: 9,
+  levels: supportedLevels,
+};
+
+/** Where b is, and how it speaks to a. */
+export const b = { memberId: 'b', address: 'h:2', directoryId: 'db' };
+export const fromB: PeerIdentity = {
+  clusterId: 'c1',
+  memberId: 'b',
+  directoryId: 'db',
+  boot: 9,
+  startId: 90,
+  toBoot: 5,
+  toStartId: 50,
+  clientAddress: 'h:4',
+  peerAddress: '',
+  startIndex: 20,
+  levels: supportedLevels,
+  toMemberId: 'a',
+};
