@@ -1,0 +1,108 @@
+/** A part of a quota that one request or stream uses. */
+export interface Holding {
+  /** Returns false, and keeps the former amount, if the quota has no more for this user. */
+  grow(amount: number): boolean;
+  /** May be called several times, and after an eviction. */
+  release(): void;
+}
+
+interface Held {
+  amount: number;
+  readonly onEvicted: () => void;
+}
+
+interface User {
+  readonly key: string;
+  amount: number;
+  /** Oldest first. */
+  readonly holdings: Set<Held>;
+}
+
+/**
+ * A limit that all callers share. One caller may use all of it while nobody else needs any. At the limit, the largest
+ * user is rejected, or loses its oldest holding to a smaller one.
+ */
+export class SharedQuota {
+  readonly limit: number;
+  readonly #users = new Map<string, User>();
+  #used = 0;
+  #rejections = 0;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  get used(): number {
+    return this.#used;
+  }
+
+  /** Rejected and evicted holdings so far. */
+  get rejections(): number {
+    return this.#rejections;
+  }
+
+  /**
+   * Returns undefined if the user is rejected.
+   *
+   * @param key See `quotaKeyOf`.
+   * @param onEvicted Must end the request or stream. The holding is already released.
+   */
+  acquire(key: string, onEvicted: () => void, amount: number = 1): Holding | undefined {
+    const user = this.#users.get(key) ?? { key, amount: 0, holdings: new Set() };
+    const held: Held = { amount: 0, onEvicted };
+    this.#users.set(key, user);
+    user.holdings.add(held);
+    const holding: Holding = {
+      grow: (more) => this.#grow(user, held, more),
+      release: () => this.#release(user, held),
+    };
+    if (holding.grow(amount)) return holding;
+    holding.release();
+    return undefined;
+  }
+
+  #grow(user: User, held: Held, amount: number): boolean {
+    while (user.holdings.has(held) && this.#used + amount > this.limit) {
+      this.#rejections += 1;
+      let largest = user;
+      for (const other of this.#users.values()) if (other.amount > largest.amount) largest = other;
+      const [oldest] = largest.holdings;
+      // Users of equal size would evict each other forever.
+      if (oldest === undefined || largest.amount <= user.amount + amount) return false;
+      this.#release(largest, oldest);
+      oldest.onEvicted();
+    }
+    if (!user.holdings.has(held)) return false;
+    held.amount += amount;
+    user.amount += amount;
+    this.#used += amount;
+    return true;
+  }
+
+  #release(user: User, held: Held): void {
+    if (!user.holdings.delete(held)) return;
+    user.amount -= held.amount;
+    this.#used -= held.amount;
+    if (user.holdings.size === 0) this.#users.delete(user.key);
+  }
+}
+
+/** The shared quotas of a member, by the label that they have in its metrics. */
+export class Quotas {
+  readonly #byName = new Map<string, SharedQuota>();
+
+  get all(): ReadonlyMap<string, SharedQuota> {
+    return this.#byName;
+  }
+
+  create(name: string, limit: number): SharedQuota {
+    const quota = new SharedQuota(limit);
+    this.#byName.set(name, quota);
+    return quota;
+  }
+}
+
+/** The identity of a caller, or its address without the port if it has none. */
+export function quotaKeyOf({ actor, origin = '' }: { readonly actor: string; readonly origin?: string }): string {
+  return actor === 'anonymous' ? origin.replace(/:\d+$/, '') : actor;
+}
