@@ -43,12 +43,16 @@ interface CommandInstance {
   readonly path: string;
 }
 
-function instancesIn(body: CommandBody): readonly CommandInstance[] {
+export function instancesIn(body: CommandBody): readonly CommandInstance[] {
   if ('name' in body) {
     const spec = 'spec' in body ? body.spec : undefined;
     return [{ name: body.name, spec, path: spec === undefined ? 'key' : 'instance' }];
   }
-  if ('items' in body) return body.items.map(({ name, spec }, i) => ({ name, spec, path: `items[${i}].instance` }));
+  if ('items' in body) {
+    return body.items.map((item, i) => {
+      return { name: item.name, spec: 'spec' in item ? item.spec : undefined, path: `items[${i}].instance` };
+    });
+  }
   if (!('operations' in body)) return [];
   return body.operations.map((operation, i) => {
     const spec = operation.kind === 'deregister' ? undefined : operation.spec;

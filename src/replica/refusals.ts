@@ -99,6 +99,7 @@ export function refuseOnFullDisk(command: Command, state: Registry, members: rea
 function registered({ body }: Command): readonly InstanceName[] {
   if (body.kind === 'register' || body.kind === 'register-chosen') return [body.name];
   if (body.kind === 'batch-register') return body.items.map(({ name }) => name);
+  if (body.kind === 'change-instances') return body.items.flatMap(({ kind, name }) => (kind === 'put' ? name : []));
   return body.kind === 'write-session' ? body.operations.map(({ name }) => name) : [];
 }
 

@@ -30,7 +30,7 @@ function applyUpdate(turn: ApplyTurn, body: Update): CommandResult {
 }
 
 /** Whether somebody who saw the instance at this revision knows its present spec. */
-function isSpecOf(revision: number, meta: InstanceMeta): boolean {
+export function isSpecOf(revision: number, meta: InstanceMeta): boolean {
   return revision >= specRevisionOf(meta) && revision <= meta.modifyRevision;
 }
 
@@ -66,10 +66,14 @@ function applyDeregister(turn: ApplyTurn, body: Deregister, reason: string): Com
   }
   const current = metaOf(view);
   if (incarnation !== 0 && incarnation !== current.incarnation) return superseded(turn, current.incarnation);
-  const revision = turn.openRevision();
+  removeRegistered(turn, name, current, reason);
+  return { kind: 'deregistered', revision: turn.revision, existed: true };
+}
+
+export function removeRegistered(turn: ApplyTurn, name: InstanceName, current: InstanceMeta, reason: string): void {
+  turn.obtainRevision();
   if (current.leaseId !== 0) turn.instanceLost(current.leaseId, name, 0);
   if (turn.removeInstance(name, 'deregistered', reason)) turn.leaseEnded(current.leaseId, 0);
-  return { kind: 'deregistered', revision, existed: true };
 }
 
 function superseded(turn: ApplyTurn, incarnation: number): CommandResult {

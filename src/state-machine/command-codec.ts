@@ -23,6 +23,8 @@
  *   change-table = table command
  *   judge-instances = term count {namespace service id incarnation specRevision failure}
  *   mark-drained = namespace service afterId
+ *   change-instances = count {0 expected spec | 1 expected | 2 expected}   (put, remove, verify)
+ *   expected = namespace service id ifRevision
  */
 import { assert } from '../base/assert.ts';
 import type { Shape } from '../base/record-shape.ts';

@@ -3,7 +3,7 @@ import { byte, bytes, checked, fields, flag, listOf, type Shape, text, variant, 
 import { instanceKey } from './keys.ts';
 import { isInstanceName } from './names.ts';
 import { type CommandBody, type CommandKind, stateMachineBounds } from './types.ts';
-import type { BatchItem, InstanceName, Lifetime, SessionOperation } from './types.ts';
+import type { BatchItem, InstanceChange, InstanceName, Lifetime, SessionOperation } from './types.ts';
 
 /**
  * Relations that a command keeps; the API refuses what breaks them before it becomes one. A member halts at a command
@@ -72,6 +72,13 @@ const operation = variant<SessionOperation>('operation', {
   deregister: fields({ name, incarnation: varint, reason: shortText(commandBounds.reasonBytesMax, 'reason') }),
 });
 
+const expected = { name, ifRevision: varint };
+const instanceChange = variant<InstanceChange>('change of an instance', {
+  put: fields({ ...expected, spec }),
+  remove: fields(expected),
+  verify: fields(expected),
+});
+
 /** What a member has chosen of a registration. */
 export const chosenShape = fields<Pick<BatchItem, 'name' | 'spec'>>({ name, spec });
 
@@ -96,6 +103,7 @@ export const bodyShapes: { readonly [Kind in CommandKind]: Shape<Omit<Fields<Kin
   'change-table': fields({ table: text, command: spec }),
   'judge-instances': fields({ term: varint, verdicts: distinct(fields({ name, ...judged, failure })) }),
   'mark-drained': fields({ namespace: text, service: text, afterId: text }),
+  'change-instances': fields({ items: distinct(instanceChange) }),
 };
 
 /** These stand before the identity of the command. */

@@ -23,8 +23,8 @@ export interface TableHistory extends TableReader {
   readonly lastChangedAt: number;
   /** The last revision that has changed a scope; 0 where none is known. */
   changedAt(scope: string): number;
-  /** Changes of a scope in (from, to], in order. Requires from >= floor. Use them before the next change. */
-  changes(scope: string, from: number, to: number): Iterable<TableChange>;
+  /** Changes of one scope or of all in (from, to], in order. Requires from >= floor. Valid until the next change. */
+  changes(scope: string | undefined, from: number, to: number): Iterable<TableChange>;
 }
 
 /** Where the state stands. */

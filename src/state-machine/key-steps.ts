@@ -4,7 +4,7 @@ import {
   configBounds,
   type ConfigKey,
   configKeyIn,
-  configKeysIn,
+  configScope,
   deletedKey,
   isEqual,
   type KeyContent,
@@ -16,7 +16,7 @@ import {
   writeKey,
 } from './config-table.ts';
 import { isDelayed, keySessionIn } from './key-sessions.ts';
-import type { TableReader, TableTurn } from './table.ts';
+import { recordsWith, type TableReader, type TableTurn } from './table.ts';
 
 /** Part of the format. */
 export const stepBounds = {
@@ -24,7 +24,14 @@ export const stepBounds = {
   /** Keys that one change reads or deletes by their beginnings, and the bytes of what it reads. */
   rowsMax: 1_000,
   readBytesMax: 1024 * 1024,
+  /** Keys that all prefixes of a transaction match together, counting repeats; from feature level 9 on. */
+  scannedMax: 5_000,
 } as const;
+
+/** With more changed keys, no later step can make a transaction fit into one revision. */
+const changedMax = stepBounds.rowsMax + stepBounds.stepsMax;
+/** Processing a key takes about as long as moving this many bytes. */
+const bytesPerKey = 3_000;
 
 interface Written {
   readonly key: string;
@@ -147,7 +154,7 @@ export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
   const { locksFromMs, namespace } = command;
   const isGiven = (name: string): boolean => turn.replicatedMs >= locksFromMs && !isDelayed(turn, namespace, name);
   const isLive = (leaseId: number): boolean => turn.isLeaseLive(leaseId) && keySessionIn(turn, leaseId) !== undefined;
-  const draft = new KeysDraft(turn, command, { isGiven, isLive });
+  const draft = new KeysDraft(turn, command, { isGiven, isLive, stopsAtLimit: turn.allows('atomic-consul-writes') });
   const result = draft.make();
   if (result.failures.length > 0) return result;
   for (const [name, content] of draft.changed) {
@@ -158,9 +165,9 @@ export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
   return result;
 }
 
-/** The same for steps that change nothing. */
+/** Evaluates the steps without changing anything. Every `lock` fails. */
 export function readSteps(table: TableReader, command: StepsCommand): StepsResult {
-  return new KeysDraft(table, command, { isGiven: () => false, isLive: () => false }).make();
+  return new KeysDraft(table, command, { isGiven: () => false, isLive: () => false, stopsAtLimit: true }).make();
 }
 
 export function isReadStep({ kind }: KeyStep): boolean {
@@ -171,22 +178,34 @@ export function onlyDeletes({ steps }: StepsCommand): boolean {
   return steps.every((step) => isReadStep(step) || step.kind.startsWith('delete'));
 }
 
-/** Bytes of records that the steps move, at the most. */
+/** The work of the steps, in bytes: those that they read or move, or the equivalent for many small keys. */
 export function stepBytes(table: TableReader, { namespace, steps }: StepsCommand): number {
-  let sum = 0;
+  const changed = new Set<string>();
+  let [moved, read, keys] = [0, 0, 0];
   for (const step of steps) {
-    if (isReadStep(step)) continue;
     const kind = step.kind.startsWith('delete') ? 'delete' : 'put';
-    const names = 'key' in step ? [step.key] : first(keysWith(table, namespace, step.prefix), stepBounds.rowsMax);
-    for (const name of names) sum += movedBytes(table, namespace, { key: name, kind });
+    const names = 'key' in step ? [step.key] : keysWith(table, namespace, step.prefix);
+    for (const name of names) {
+      // Beyond these limits, `apply` rejects the transaction before it moves anything.
+      if (++keys > stepBounds.scannedMax + stepBounds.stepsMax || changed.size > changedMax) return keys * bytesPerKey;
+      if ('prefix' in step && ownKeys.test(name)) continue;
+      if (!isReadStep(step)) {
+        changed.add(name);
+        moved += movedBytes(table, namespace, { key: name, kind });
+      } else if (read < stepBounds.readBytesMax && step.kind.startsWith('get')) {
+        read += table.get(configScope(namespace), name)?.value.length ?? 0;
+      }
+    }
   }
-  return sum;
+  return [moved, read, keys * bytesPerKey].reduce((most, each) => (each > most ? each : most));
 }
 
 interface Conditions {
   /** Whether a free key may be given to a session. */
   readonly isGiven: (key: string) => boolean;
   readonly isLive: (leaseId: number) => boolean;
+  /** Whether the first exceeded limit ends the evaluation. */
+  readonly stopsAtLimit: boolean;
 }
 
 type DraftKey = KeyContent & Pick<ConfigKey, 'createRevision' | 'modifyRevision'>;
@@ -201,6 +220,7 @@ class KeysDraft {
   readonly #failures: StepFailure[] = [];
   readonly #rows: StepRow[] = [];
   #readBytes = 0;
+  #scanned = 0;
   #step = 0;
 
   constructor(table: TableReader, command: StepsCommand, conditions: Conditions) {
@@ -213,6 +233,7 @@ class KeysDraft {
     for (const [i, step] of this.#command.steps.entries()) {
       this.#step = i;
       this.#make(step);
+      if (this.#conditions.stopsAtLimit && this.#failures.at(-1)?.problem === 'too-much') break;
     }
     return this.#failures.length === 0 ? { failures: [], rows: this.#rows } : { failures: this.#failures, rows: [] };
   }
@@ -285,9 +306,20 @@ class KeysDraft {
   #makeAll(step: Extract<KeyStep, { readonly prefix: string }>): void {
     const { rowsMax } = stepBounds;
     const names = this.#namesWith(step.prefix);
-    if (names.length > rowsMax) this.#failures.push({ step: this.#step, problem: 'too-much', found: 0 });
-    else if (step.kind === 'delete-all') for (const name of names) this.changed.set(name, undefined);
-    else for (const name of names) this.#show(name, this.#get(name), true);
+    if (names.length <= rowsMax) {
+      if (step.kind === 'delete-all') for (const name of names) this.changed.set(name, undefined);
+      else for (const name of names) this.#show(name, this.#get(name), true);
+    }
+    if (names.length > rowsMax || this.#exceedsWorkLimit()) this.#failAtLimit();
+  }
+
+  #exceedsWorkLimit(): boolean {
+    return this.#conditions.stopsAtLimit && (this.#scanned > stepBounds.scannedMax || this.changed.size > changedMax);
+  }
+
+  #failAtLimit(): void {
+    const step = this.#step;
+    if (this.#failures.at(-1)?.step !== step) this.#failures.push({ step, problem: 'too-much', found: 0 });
   }
 
   /** In byte order. One above the maximum tells that there are too many. */
@@ -297,8 +329,10 @@ class KeysDraft {
     });
     const names = new Set(added.map(([name]) => name));
     for (const name of keysWith(this.#table, this.#command.namespace, start)) {
-      if (names.size > stepBounds.rowsMax) break;
-      if (this.#get(name) !== undefined) names.add(name);
+      this.#scanned += 1;
+      if (names.size > stepBounds.rowsMax || this.#exceedsWorkLimit()) break;
+      const isDeleted = this.changed.has(name) && this.changed.get(name) === undefined;
+      if (!isDeleted && !ownKeys.test(name)) names.add(name);
     }
     return [...names].toSorted((a, b) => (a < b ? -1 : 1));
   }
@@ -310,9 +344,7 @@ class KeysDraft {
     this.#readBytes += shown.length;
     const { leaseId, lockIndex } = hold ?? noHold;
     if (this.#readBytes > stepBounds.readBytesMax || this.#rows.length > stepBounds.rowsMax) {
-      if (this.#failures.at(-1)?.step !== this.#step) {
-        this.#failures.push({ step: this.#step, problem: 'too-much', found: 0 });
-      }
+      this.#failAtLimit();
       return;
     }
     const revisions = { createRevision, modifyRevision };
@@ -338,14 +370,5 @@ function holdAfter(step: Extract<KeyStep, Written>, before: KeyHold | undefined)
 }
 
 function* keysWith(table: TableReader, namespace: string, start: string): Generator<string, void, undefined> {
-  for (const { key: name } of configKeysIn(table, namespace, start, '')) if (!ownKeys.test(name)) yield name;
-}
-
-function* first<T>(items: Iterable<T>, countMax: number): Generator<T, void, undefined> {
-  let count = 0;
-  for (const item of items) {
-    if (count === countMax) return;
-    count += 1;
-    yield item;
-  }
+  for (const { id } of recordsWith(table, configScope(namespace), start)) yield id;
 }

@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { conditionCommands } from './apply-condition.ts';
+import { applyInstanceChanges } from './apply-instance-changes.ts';
 import { leaseCommands } from './apply-lease.ts';
 import { registerCommands } from './apply-register.ts';
 import { sessionCommands } from './apply-session.ts';
@@ -26,6 +27,7 @@ const appliers: { readonly [Kind in RegistryCommand['kind']]: Apply<Kind> } = {
   ...leaseCommands,
   ...sessionCommands,
   ...conditionCommands,
+  'change-instances': applyInstanceChanges,
 };
 
 export function applyCommand(turn: ApplyTurn, body: RegistryCommand, reason: string): CommandResult {

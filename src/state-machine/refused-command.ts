@@ -8,7 +8,7 @@ import type { CommandBody, InstanceName } from './types.ts';
 
 /** @param item The place in a batch. */
 export function instanceIn(body: CommandBody, item: number): InstanceName {
-  const named = body.kind === 'batch-register' ? body.items[item] : body;
+  const named = 'items' in body ? body.items[item] : body;
   assert(named !== undefined && 'name' in named, () => `${body.kind} refused for its instance ${item}`);
   return named.name;
 }

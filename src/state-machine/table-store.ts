@@ -208,13 +208,12 @@ class StoredTable implements TableReader {
     }
   }
 
-  /** Changes of a scope in (from, to], in order. Requires from >= floor. Use them before the next change. */
-  *changes(scope: string, from: number, to: number): Generator<TableChange, void, undefined> {
+  *changes(scope: string | undefined, from: number, to: number): Generator<TableChange, void, undefined> {
     assert(from >= this.floor, () => `changes behind ${from}, known are those behind ${this.floor}`);
     for (let at = this.#firstBehind(from); at < this.#changes.next; at += 1) {
       const { before, after, hadValue, hasValue, ...change } = decoded(changeShape, this.#changes.get(at));
       if (change.revision > to) return;
-      if (change.scope !== scope) continue;
+      if (scope !== undefined && change.scope !== scope) continue;
       const values = { before: hadValue ? before : undefined, after: hasValue ? after : undefined };
       yield { table: this.#table.name, ...change, ...values };
     }

@@ -94,7 +94,22 @@ export type CommandBody =
   /** What the members found when they checked instances. Without effect in another term. */
   | { readonly kind: 'judge-instances'; readonly term: number; readonly verdicts: readonly Verdict[] }
   /** Brings the marks of the instances behind `afterId` in line with the drains and the route of their service. */
-  | { readonly kind: 'mark-drained'; readonly namespace: string; readonly service: string; readonly afterId: string };
+  | { readonly kind: 'mark-drained'; readonly namespace: string; readonly service: string; readonly afterId: string }
+  /** All or nothing, in one revision. No two items have the same name. */
+  | { readonly kind: 'change-instances'; readonly items: readonly InstanceChange[] };
+
+export interface ExpectedInstance {
+  readonly name: InstanceName;
+  /** The modify revision that the proposer read; the spec must be unchanged since. 0: the instance must not exist. */
+  readonly ifRevision: number;
+}
+
+export type InstanceChange =
+  /** The instance becomes persistent. */
+  | ({ readonly kind: 'put'; readonly spec: Uint8Array } & ExpectedInstance)
+  | ({ readonly kind: 'remove' } & ExpectedInstance)
+  /** Only the condition: another item was derived from this instance. */
+  | ({ readonly kind: 'verify' } & ExpectedInstance);
 
 /** Void if the instance was registered or changed since it was checked. */
 export interface Verdict {
@@ -170,6 +185,11 @@ const growing: ReadonlySet<CommandBody['kind']> = new Set([
 /** May add records, or bytes to one. */
 export function mayGrow({ body }: Command): boolean {
   if (body.kind === 'write-session') return body.operations.some(({ kind }) => kind !== 'deregister');
+  if (body.kind === 'change-instances') {
+    // A deregistration must stay possible, although it updates the alias checks of other instances.
+    const removes = body.items.some(({ kind }) => kind === 'remove');
+    return body.items.some(({ ifRevision, kind }) => kind === 'put' && (ifRevision === 0 || !removes));
+  }
   // Locks are few, and must pass on while there is no room for anything else.
   if (body.kind === 'change-table' && body.table === 'locks') return false;
   return growing.has(body.kind);

@@ -136,7 +136,8 @@ export class DumbRegistry {
         throw new Error('the specs of these runs are plain texts, without a status');
       case 'change-table':
       case 'mark-drained':
-        throw new Error('these runs have no tables');
+      case 'change-instances':
+        throw new Error(`${body.kind} has its own tests`);
       case 'judge-instances':
         return this.#judge(body);
       case 'raise-lease-ids':

@@ -24,7 +24,7 @@ export const bounds = {
 
 /** A command whose numbers are chosen when its turn comes: 'current' is what the state then holds. */
 export interface Step {
-  readonly kind: Exclude<CommandBody['kind'], 'set-status' | 'change-table' | 'mark-drained'>;
+  readonly kind: Exclude<CommandBody['kind'], 'set-status' | 'change-table' | 'mark-drained' | 'change-instances'>;
   readonly id: string;
   readonly service: string;
   readonly namespace: string;
