@@ -4,8 +4,9 @@ import { must } from '../base/assert.ts';
 import { RollcallError } from '../base/errors.ts';
 import type { Replica } from '../replica/types.ts';
 import type { Command, CommandBody, CommandResult, InstanceName, Refusal } from '../state-machine/types.ts';
+import { hasAlias } from './alias-marker.ts';
 import { needFeature } from './caught-up.ts';
-import { neededFeature } from './needed-feature.ts';
+import { instancesIn, neededFeature } from './needed-feature.ts';
 import { printedName, refusal } from './refusal.ts';
 import type { Caller } from './types.ts';
 
@@ -58,7 +59,7 @@ const attemptsMax = 3;
 export async function executeAllowed(
   access: Access | undefined,
   replica: Replica,
-  { body, caller, reason, requestId, subject = subjectOf(body) }: CallerCommand,
+  { body, caller, reason, requestId, subject = subjectOf(body, caller, access) }: CallerCommand,
 ): Promise<CommandResult> {
   const { actor, origin } = caller;
   const needed = neededFeature(body, replica.state.featureLevel);
@@ -124,9 +125,16 @@ export function serviceTarget({ namespace, service }: Pick<InstanceName, 'namesp
   return `${namespace}/${service}`;
 }
 
-function subjectOf(body: CommandBody): CommandSubject | undefined {
+function subjectOf(body: CommandBody, caller: Caller, access: Access | undefined): CommandSubject | undefined {
   const method = methods[body.kind];
-  return method && { method, services: () => servicesOf(body), target: targetOf(body) };
+  const services = (): readonly string[] => {
+    // Outside Consul's API, the caller could name any identity as the owner of an alias check.
+    for (const { name, spec } of instancesIn(body)) {
+      if (spec !== undefined && hasAlias(spec)) access?.check('Discover', caller, () => [`${name.namespace}/*`]);
+    }
+    return servicesOf(body);
+  };
+  return method && { method, services, target: targetOf(body) };
 }
 
 function servicesOf(body: CommandBody): readonly string[] {

@@ -1,14 +1,16 @@
-import type { Access } from '../auth/access.ts';
+import { type Access, notOwned } from '../auth/access.ts';
+import { checkCredential } from '../auth/current-credential.ts';
+import { anonymous } from '../auth/identity.ts';
 import type { Permissions } from '../auth/permissions.ts';
 import { InvariantError } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
+import { levelAllows } from '../base/feature-levels.ts';
 import { decodeStepsResult, encodeKeyCommand, type KeyCommand } from '../state-machine/config-commands.ts';
-import { configTableName } from '../state-machine/config-table.ts';
+import { configTableName, heldScope } from '../state-machine/config-table.ts';
 import {
   type KeySession,
   keySessionIn,
-  keySessionsIn,
   keySessionsScope,
   leaseMsOf,
   type OpenedKeySession,
@@ -22,14 +24,17 @@ import {
   type StepsResult,
 } from '../state-machine/key-steps.ts';
 import type { TableHistory } from '../state-machine/interfaces.ts';
+import { recordsWith } from '../state-machine/table.ts';
 import type { Admission } from './admission.ts';
-import { type CommandSubject, writeAllowed } from './allowed-commands.ts';
+import { checkOwner, type CommandSubject } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { needFeature } from './caught-up.ts';
 import { changeOrTime, type FollowedReplica } from './change-or-time.ts';
 import { checkKey, checkKeyPrefix, checkKeyRoom, checkKeyValue } from './key-checks.ts';
 import { untilFresh } from './fresh-state.ts';
 import { restoredPauseMs } from './locks-api.ts';
+import { retried, type RetriedWrites } from './retried-writes.ts';
+import { seenRecords } from './seen-records.ts';
 import { tableChange } from './table-change.ts';
 import type { Caller, RegistryApi } from './types.ts';
 
@@ -38,7 +43,8 @@ export interface KeysApiOptions {
   readonly admission: Admission;
   readonly clock: Clock;
   readonly access: Access;
-  readonly registry: Pick<RegistryApi, 'renewLease' | 'revokeLease'>;
+  readonly registry: Pick<RegistryApi, 'renewLease'>;
+  readonly writes: RetriedWrites;
 }
 
 export interface StepsRequest {
@@ -60,8 +66,10 @@ export interface KeysApi {
   renewSession(leaseId: number, caller: Caller): Promise<OpenedKeySession | undefined>;
   /** Resolves once its keys are free. */
   endSession(leaseId: number, caller: Caller): Promise<void>;
-  /** Those that live, from the applied state. @param leaseId Only that of this lease; undefined: all. */
-  sessions(caller: Caller, leaseId: number | undefined): readonly OpenedKeySession[];
+  /** Throws unless the caller may list sessions. */
+  authorizeSessionList(caller: Caller): void;
+  /** A caller sees its own sessions, and those that hold a key that it may read. */
+  isSessionVisible(session: KeySession, caller: Caller): boolean;
 }
 
 const methods = { open: 'consul/OpenSession', list: 'consul/ListSessions' } as const;
@@ -100,29 +108,51 @@ export class ReplicatedKeysApi implements KeysApi {
     if (writes.length === 0) {
       return admission.run('read', caller, async () => {
         await untilFresh(replica, { consistency: 'linearizable', minRevision: 0 });
+        checkCredential(access, caller);
         access.check('ConfigGet', caller, () => reads);
         return { ...readSteps(this.#table, command), revision: replica.state.position.revision };
       });
     }
     const [first = '', ...others] = writes;
-    return this.#write(command, caller, {
+    const subject: CommandSubject = {
       method: 'ConfigTxn',
       services: () => {
         if (reads.length > 0) access.check('ConfigGet', caller, () => reads);
         return writes;
       },
       target: others.length === 0 ? first : `${first} and ${others.length} more`,
-    });
+    };
+    for (const step of steps) if (step.kind === 'lock') await this.#checkSessionOwner(step.leaseId, caller);
+    return (await this.#excessBelowLevel9(command, caller, subject)) ?? this.#write(command, caller, subject);
+  }
+
+  async #checkSessionOwner(leaseId: number, caller: Caller): Promise<void> {
+    const { access } = this.#options;
+    if (access.enforcement === 'off' || (await this.#sessionOf(leaseId)) === undefined) return;
+    if (!access.owns('ConfigTxn', caller, leaseId)) throw notOwned(leaseId);
+  }
+
+  /** Below feature level 9, `apply` would evaluate an oversized transaction to its end, on every member. */
+  async #excessBelowLevel9(
+    command: StepsCommand,
+    caller: Caller,
+    { method, services }: CommandSubject,
+  ): Promise<StepsAnswer | undefined> {
+    const { access, replica } = this.#options;
+    if (levelAllows(replica.state.featureLevel, 'atomic-consul-writes')) return undefined;
+    if (!command.steps.some((step) => 'prefix' in step)) return undefined;
+    await replica.readBarrier();
+    access.check(method, caller, services);
+    const failures = readSteps(this.#table, command).failures.filter(({ problem }) => problem === 'too-much');
+    return failures.length === 0 ? undefined : { failures, rows: [], revision: replica.state.position.revision };
   }
 
   async openSession(session: Omit<KeySession, 'leaseId'>, caller: Caller): Promise<number> {
-    const { access, admission, replica } = this.#options;
+    const { replica, writes } = this.#options;
     await needFeature(replica, 'session', 'key-sessions');
     const subject = { method: methods.open, services: () => [], target: '' } as const;
-    const granted = await admission.run('write', caller, () => {
-      const body = { kind: 'grant-lease', ttlMs: leaseMsOf(session) } as const;
-      return writeAllowed(access, replica, { body, caller, reason: '', requestId: '', subject });
-    });
+    // If the second command fails, nobody learns of this lease, and it expires.
+    const granted = await writes.execute({ body: { kind: 'grant-lease', ttlMs: leaseMsOf(session) }, caller, subject });
     if (granted.kind !== 'lease-granted') throw new InvariantError(`${methods.open} answered with ${granted.kind}`);
     const { leaseId } = granted;
     const { failures } = await this.#write({ kind: 'open-session', ...session, leaseId }, caller, subject);
@@ -145,25 +175,41 @@ export class ReplicatedKeysApi implements KeysApi {
   }
 
   async endSession(leaseId: number, caller: Caller): Promise<void> {
-    const { clock, registry, replica } = this.#options;
+    const { access, clock, replica, writes } = this.#options;
     if ((await this.#sessionOf(leaseId)) === undefined) return;
-    const { header } = await registry.revokeLease({ leaseId, requestId: '', reason: '' }, caller);
-    await replica.waitForRevision(header.revision);
+    await checkOwner(access, { replica, caller, method: 'RevokeLease' }, leaseId);
+    const revoked = await writes.execute({ body: { kind: 'revoke-lease', leaseId }, caller });
+    await replica.waitForRevision(revoked.revision);
     const endMs = clock.monotonicMs() + freedMsMax;
     const { signal } = new AbortController();
-    for (let ms = freedMsMax; ms > 0 && keySessionIn(this.#table, leaseId) !== undefined; ) {
+    for (let ms = freedMsMax; keySessionIn(this.#table, leaseId) !== undefined; ) {
+      if (ms <= 0) {
+        const message = 'the session has ended, but its keys are not released yet; retry to wait for them';
+        throw new RollcallError('OUTCOME_UNKNOWN', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+      }
       const { revision } = replica.state.position;
       await changeOrTime(replica, clock, { table: configTableName, scope: keySessionsScope, revision, ms, signal });
       ms = endMs - clock.monotonicMs();
     }
   }
 
-  sessions(caller: Caller, only: number | undefined): readonly OpenedKeySession[] {
+  authorizeSessionList(caller: Caller): void {
+    this.#options.access.check(methods.list, caller);
+  }
+
+  isSessionVisible({ leaseId, namespace }: KeySession, caller: Caller): boolean {
     const { access, replica } = this.#options;
-    access.check(methods.list, caller);
-    const one = only === undefined ? undefined : keySessionIn(this.#table, only);
-    const found = only === undefined ? [...keySessionsIn(this.#table)] : one === undefined ? [] : [one];
-    return found.filter(({ leaseId }) => replica.state.lease(leaseId)?.ended === false);
+    if (replica.state.lease(leaseId)?.ended !== false) return false;
+    if (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/*`, 'key')) return true;
+    if ((replica.state.leaseOwner(leaseId) || anonymous) === caller.actor) return true;
+    const [readable] = seenRecords(access, caller, {
+      namespace,
+      prefix: '',
+      kind: 'key',
+      read: (prefix) => recordsWith(this.#table, heldScope(leaseId), `${namespace}/${prefix}`),
+      nameOf: ({ id }) => id.slice(namespace.length + 1),
+    });
+    return readable !== undefined;
   }
 
   get #table(): TableHistory {
@@ -172,21 +218,25 @@ export class ReplicatedKeysApi implements KeysApi {
 
   /** Another member may have opened it a moment ago. */
   async #sessionOf(leaseId: number): Promise<OpenedKeySession | undefined> {
-    if (keySessionIn(this.#table, leaseId) === undefined) await this.#options.replica.readBarrier();
+    const { clock, replica } = this.#options;
+    if (keySessionIn(this.#table, leaseId) === undefined) await retried(() => replica.readBarrier(), clock);
     return keySessionIn(this.#table, leaseId);
   }
 
-  #write(command: KeyCommand, caller: Caller, subject: CommandSubject): Promise<StepsAnswer> {
-    const { access, admission, replica } = this.#options;
-    return admission.run('write', caller, async () => {
-      await needFeature(replica, 'key', 'key-sessions');
-      if (command.kind === 'steps') await checkKeyRoom(replica, command.namespace, writtenKeys(command.steps));
-      const body = tableChange(configTableName, encodeKeyCommand(command), 'operations');
-      const written = await writeAllowed(access, replica, { body, caller, reason: '', requestId: '', subject });
-      if (written.kind !== 'table-changed') throw new InvariantError(`a change of keys answered with ${written.kind}`);
-      return { ...decodeStepsResult(written.result), revision: written.revision };
-    });
+  async #write(command: KeyCommand, caller: Caller, subject: CommandSubject): Promise<StepsAnswer> {
+    const { replica, writes } = this.#options;
+    await needFeature(replica, 'key', 'key-sessions');
+    if (command.kind === 'steps') await checkKeyRoom(replica, command.namespace, writtenKeys(command.steps));
+    const body = tableChange(configTableName, encodeKeyCommand(command), 'operations');
+    const hasLargeResult = command.kind === 'steps' && returnsValues(command.steps);
+    const written = await writes.execute({ body, caller, subject, hasLargeResult });
+    if (written.kind !== 'table-changed') throw new InvariantError(`a change of keys answered with ${written.kind}`);
+    return { ...decodeStepsResult(written.result), revision: written.revision };
   }
+}
+
+export function returnsValues(steps: readonly KeyStep[]): boolean {
+  return steps.some(({ kind }) => kind.startsWith('get'));
 }
 
 function checkSteps(steps: readonly KeyStep[]): void {

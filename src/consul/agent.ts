@@ -1,14 +1,16 @@
 import { isLoopback } from '../base/loopback.ts';
-import { type Answer, type Area, type Asked, need, MadeText } from './asked.ts';
+import { type Answer, type Area, type Asked, need, PlainText, Unknown } from './asked.ts';
 import { fieldsOf } from './body.ts';
-import { checkedStatus, definedCheck } from './check-definition.ts';
+import { checkedStatus } from './check-definition.ts';
 import { filterFor } from './filter.ts';
+import { LazyJson } from './lazy-json.ts';
 import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
-import { type AgentCaller, type Registrations, Unknown } from './registrations.ts';
+import type { Registered } from './registered.ts';
+import type { AgentCaller, Registrations } from './registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
-import { type Check, isOfService, sample, type Service, type ServiceEntry } from './shapes.ts';
-import type { Status, WrittenNode } from './written.ts';
+import { isOfService, sample, type Service, type ServiceEntry, worstOf } from './shapes.ts';
+import type { Status } from './written.ts';
 
 export interface AgentParts {
   readonly members: Members;
@@ -22,7 +24,6 @@ const wordStatuses: ReadonlyMap<string, Status> = new Map([
   ['warn', 'warning'],
   ['fail', 'critical'],
 ]);
-const worst = ['passing', 'warning', 'critical'] as const;
 /** What load balancers read. */
 const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
 
@@ -64,21 +65,29 @@ export class Agent implements Area {
 
   async #services(asked: Asked): Promise<Answer> {
     const filter = filterFor(asked.parameters, serviceOf(sample));
-    const services = (await this.#own(asked)).filter(isOfService).map(serviceOf).filter(filter);
-    return this.#read(asked, () => Object.fromEntries(services.map((each) => [each.ID, each])));
+    const body = LazyJson.object(await this.#own(asked), (entry) =>
+      [entry]
+        .filter(isOfService)
+        .map(serviceOf)
+        .filter(filter)
+        .map((each) => [each.ID, each]),
+    );
+    return this.#read(asked, () => body);
   }
 
   async #checks(asked: Asked): Promise<Answer> {
     const filter = filterFor(asked.parameters, sample.Checks[0]);
-    const checks = (await this.#own(asked)).flatMap(({ Checks: all }) => all).filter(filter);
-    // That of the machine is no check of its agent.
-    const own = checks.filter(({ CheckID: id }) => id !== 'serfHealth');
-    return this.#read(asked, () => Object.fromEntries(own.map((each) => [each.CheckID, each])));
+    // Consul's agents do not list the check of their own machine.
+    const body = LazyJson.object(await this.#own(asked), ({ Checks: checks }) =>
+      checks.filter((each) => each.CheckID !== 'serfHealth' && filter(each)).map((each) => [each.CheckID, each]),
+    );
+    return this.#read(asked, () => body);
   }
 
   async #one(asked: Asked, id: string): Promise<object> {
     const { registrations, services } = this.#parts;
-    const { name } = await registrations.withId(id, this.#agentOf(asked));
+    services.authorizeList(asked.caller);
+    const name = await registrations.readable(id, this.#agentOf(asked));
     const [entry] = services.own([name], asked.caller);
     if (entry === undefined) throw new Unknown(`Unknown service ID ${JSON.stringify(id)}`);
     return serviceOf(entry);
@@ -87,33 +96,16 @@ export class Agent implements Area {
   async #register(asked: Asked): Promise<Answer> {
     need('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
-    const by = this.#agentOf(asked);
     const replacesChecks = asked.parameters.flag('replace-existing-checks');
-    const definition = { fields, namespace: asked.namespace, node: by.own, isOfAgent: true, replacesChecks };
-    await this.#parts.registrations.register(definition, by);
+    await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked));
     return { body: undefined };
   }
 
   async #registerCheck(asked: Asked): Promise<Answer> {
     need('PUT', asked);
-    const { registrations, services } = this.#parts;
     const fields = await fieldsOf(asked.request, bodyBytesMax);
-    const serviceId = fields.text('ServiceID');
     if (fields.text('Name') === '') throw new BadRequest('Missing check name');
-    const by = this.#agentOf(asked);
-    const name =
-      serviceId === ''
-        ? await registrations.registerNode(by.own, by)
-        : (await registrations.withId(serviceId, by)).name;
-    const [entry] = services.own([name], asked.caller);
-    if (entry === undefined) throw new Unknown(`Unknown service ID ${JSON.stringify(serviceId)}`);
-    const { Address: address, ID: id, Port: port, Service: service } = entry.Service;
-    const check = definedCheck(fields, { id, name: service, address: address || entry.Node.Address, port }, '');
-    if (check.written.type === '') throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
-    await registrations.change(name, asked.caller, ({ checks, written }) => ({
-      written,
-      checks: [...checks.filter((each) => each.written.id !== check.written.id), check],
-    }));
+    await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked));
     return { body: undefined };
   }
 
@@ -133,8 +125,7 @@ export class Agent implements Area {
 
   async #maintainNode(asked: Asked): Promise<Answer> {
     need('PUT', asked);
-    const by = this.#agentOf(asked);
-    await this.#parts.registrations.setNodeMaintenance(by.own, maintenanceIn(asked.parameters), by);
+    await this.#parts.registrations.setNodeMaintenance(maintenanceIn(asked.parameters), this.#agentOf(asked));
     return { body: undefined };
   }
 
@@ -145,11 +136,7 @@ export class Agent implements Area {
     need('PUT', asked);
     const by = this.#agentOf(asked);
     if (kind === 'deregister') {
-      const { name } = await registrations.withCheck(id, by);
-      await registrations.change(name, asked.caller, ({ checks, written }) => ({
-        written,
-        checks: checks.filter((each) => each.written.id !== id),
-      }));
+      await registrations.deregisterCheck(id, by);
     } else if (status === undefined) {
       const fields = await fieldsOf(asked.request, bodyBytesMax);
       await registrations.setStatus(id, checkedStatus(fields.text('Status')), fields.text('Output'), by);
@@ -164,36 +151,35 @@ export class Agent implements Area {
     const name = rest.join('/');
     if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
     need('GET', asked);
-    const found = (await this.#own(asked)).filter(
-      ({ Service: service }) => name === (kind === 'id' ? service.ID : service.Service),
-    );
-    const seen = found.map((entry) => ({
-      AggregatedStatus: worstOf(entry.Checks),
-      ...entry,
-      Service: serviceOf(entry),
-    }));
-    const all = worst.findLast((status) => seen.some((each) => each.AggregatedStatus === status));
-    const isText = asked.parameters.text('format') === 'text';
-    if (all === undefined) throw new Unknown(`Unknown service ${JSON.stringify(name)}`);
-    return { status: statusCodes[all], body: isText ? new MadeText(all, false) : kind === 'id' ? seen[0] : seen };
+    const found: ServiceEntry[] = [];
+    const matches = (each: Registered): boolean =>
+      kind === 'id' ? each.id === name : each.name.service === name.toLowerCase();
+    await asked.work.forEach(await this.#own(asked, matches), (entry) => {
+      asked.work.retain(JSON.stringify(entry).length);
+      if (kind === 'id' || entry.Service.Service === name) found.push(entry);
+    });
+    const [first] = found;
+    if (first === undefined) throw new Unknown(`Unknown service ${JSON.stringify(name)}`);
+    const worst = worstOf((kind === 'id' ? [first] : found).flatMap(({ Checks: checks }) => checks));
+    const status = statusCodes[worst];
+    if (asked.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
+    return { status, body: kind === 'id' ? healthOf(first) : LazyJson.array(found, (entry) => [healthOf(entry)]) };
   }
 
-  async #own(asked: Asked): Promise<readonly ServiceEntry[]> {
+  async #own(asked: Asked, matches: (each: Registered) => boolean = () => true): Promise<Iterable<ServiceEntry>> {
     const { registrations, services } = this.#parts;
-    const by = this.#agentOf(asked);
-    await registrations.registered.whole(by.signal);
-    const own = registrations.registered.onNode(asked.namespace, by.node);
+    const onNode = await registrations.onNode(this.#agentOf(asked));
     return services.own(
-      own.map(({ name }) => name),
+      onNode.filter(matches).map(({ name }) => name),
       asked.caller,
     );
   }
 
-  #agentOf({ caller, namespace, request, signal }: Asked): AgentCaller & { readonly own: WrittenNode } {
+  #agentOf({ caller, namespace, request, signal }: Asked): AgentCaller {
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d)/, '');
     const member = isLoopback(address) || address === '' ? this.#parts.members.own() : undefined;
-    const own = member === undefined ? { name: address, address } : { name: member.Node, address: member.Address };
-    return { caller, namespace, node: own.name, address, own, signal };
+    const node = member === undefined ? { name: address, address } : { name: member.Node, address: member.Address };
+    return { caller, namespace, node, address, signal };
   }
 }
 
@@ -213,6 +199,6 @@ function maintenanceIn(parameters: Parameters): string | undefined {
   return parameters.flag('enable') ? reason : undefined;
 }
 
-function worstOf(checks: readonly Check[]): Status {
-  return worst.findLast((status) => checks.some((check) => check.Status === status)) ?? 'passing';
+function healthOf(entry: ServiceEntry): object {
+  return { AggregatedStatus: worstOf(entry.Checks), ...entry, Service: serviceOf(entry) };
 }

@@ -1,33 +1,66 @@
+import { serviceTarget } from '../api/allowed-commands.ts';
+import type { Access } from '../auth/access.ts';
+import { levelAllows } from '../base/feature-levels.ts';
+import type { InstanceName } from '../state-machine/types.ts';
 import type { DefinedCheck } from './check-definition.ts';
-import type { FormerRegistration } from './registration.ts';
-import { checksIn } from './registration.ts';
-import type { Status } from './written.ts';
+import type { RegistrationDraft } from './registration-draft.ts';
+import { entryOf, worstOf } from './shapes.ts';
+import type { Status, WrittenCheck } from './written.ts';
 
-const worst = ['passing', 'warning', 'critical'] as const;
+// An alias check has the status of another service on its node, the target. It gets nothing else from the target,
+// whose checks may contain credentials.
 
-/**
- * The checks of a service, where those that follow another one have what that has now: its own check if members run
- * one, and otherwise what its owner says.
- *
- * @param target Undefined: there is no such service.
- */
-export function following(
-  checks: readonly DefinedCheck[],
-  id: string,
-  target: FormerRegistration | undefined,
-): readonly DefinedCheck[] {
-  const known = target === undefined ? [] : checksIn(target.spec, target.written);
-  const run = known.find(({ native, written }) => native !== undefined && written.status === undefined);
-  const port = target?.spec.endpoints?.[0]?.port ?? 0;
-  const isTakenOut =
-    target === undefined || (target.written.maintenance ?? target.written.nodeMaintenance) !== undefined;
-  const status: Status = isTakenOut
-    ? 'critical'
-    : (worst.findLast((each) => known.some(({ written }) => written.status === each)) ?? 'passing');
-  return checks.map((check) => {
-    if (check.written.alias !== id) return check;
-    const { status: _, output: __, ...written } = check.written;
-    if (run?.native === undefined || isTakenOut) return { native: undefined, written: { ...written, status } };
-    return { native: { ...run.native, endpoint: '', port: run.native.port || port }, written };
-  });
+/** Rejects a new alias check whose target the caller may not read, and records the caller as its owner. */
+export function authorizedCheck(draft: RegistrationDraft, node: string, check: DefinedCheck): DefinedCheck {
+  const { alias } = check.written;
+  if (alias === undefined) return check;
+  const { access, caller, state } = draft.options;
+  const targets = draft.withId(node, alias).map(({ name }) => name);
+  if (targets.length > 0 && !targets.some((name) => mayFollow(access, caller.actor, name))) {
+    access.check('Discover', caller, () => targets.map(serviceTarget));
+  }
+  // The target may register later, and permissions may change.
+  const isRecorded = access.enforcement === 'on' && levelAllows(state.featureLevel, 'atomic-consul-writes');
+  return isRecorded ? { ...check, written: { ...check.written, aliasOwner: caller.actor } } : check;
+}
+
+/** Updates the alias checks that the draft affects, as far as the caller may. `AliasUpdater` does the rest. */
+export function updateAffectedAliases(draft: RegistrationDraft): void {
+  const { namespace, registered } = draft.options;
+  for (const changed of draft.changed()) {
+    const own = changed.aliases.length > 0 ? [changed] : [];
+    for (const { name } of [...own, ...registered.withAliasOf(namespace, changed.node, changed.id)]) {
+      if (!draft.isFull && draft.mayChange(name)) updateAliases(draft, name);
+    }
+  }
+}
+
+/** Gives each alias check of an instance the current status of its target. */
+export function updateAliases(draft: RegistrationDraft, name: InstanceName): void {
+  draft.edit(name, ({ checks, written }) => ({
+    written,
+    checks: checks.map((check) => {
+      if (check.written.alias === undefined) return check;
+      const status = targetStatus(draft, written.node.name, check.written);
+      return { native: undefined, written: { ...check.written, status } };
+    }),
+  }));
+}
+
+function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: WrittenCheck): Status {
+  const { access } = draft.options;
+  const owner = access.enforcement === 'on' ? aliasOwner : undefined;
+  const readable = draft
+    .withId(node, alias)
+    .filter(({ name }) => owner === undefined || mayFollow(access, owner, name));
+  // Another team may use the same id on this node.
+  const own = readable.filter(({ name }) => owner !== undefined && access.may(owner, 'register', serviceTarget(name)));
+  const targets = (own.length > 0 ? own : readable).flatMap(({ name }) => draft.get(name) ?? []);
+  if (targets.length === 0) return 'critical';
+  return worstOf(targets.flatMap((each) => entryOf(each, false, { datacenter: '', at: () => 0 }, each.written).Checks));
+}
+
+/** An identity that may register a service decides its status anyway. */
+function mayFollow(access: Access, actor: string, name: InstanceName): boolean {
+  return access.may(actor, 'read', serviceTarget(name)) || access.may(actor, 'register', serviceTarget(name));
 }

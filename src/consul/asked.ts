@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Caller } from '../api/types.ts';
 import type { Parameters } from './parameters.ts';
+import type { ResponseWork } from './response-work.ts';
 
 /** One request, with its caller. */
 export interface Asked {
@@ -12,12 +13,13 @@ export interface Asked {
   readonly request: IncomingMessage;
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
+  readonly work: ResponseWork;
 }
 
 export interface Answer {
   /** Default: 200. */
   readonly status?: number;
-  /** Bytes, pieces of JSON, or anything that becomes JSON; undefined: nothing. */
+  /** Bytes, `PlainText`, `LazyJson` or its chunks, or a small value that becomes JSON. Undefined: no body. */
   readonly body: unknown;
   /** The body has numbers above 2^53 as bigints. */
   readonly isWide?: boolean;
@@ -37,16 +39,16 @@ export interface Area {
   answer(asked: Asked, path: string): Promise<Answer | undefined>;
 }
 
-/** A body that is text already. */
-export class MadeText {
+export class PlainText {
   readonly text: string;
-  readonly isJson: boolean;
 
-  constructor(text: string, isJson: boolean) {
+  constructor(text: string) {
     this.text = text;
-    this.isJson = isJson;
   }
 }
+
+/** Nothing has the requested id or path. */
+export class Unknown extends Error {}
 
 /** Consul has the call, or a part of it, and Rollcall does not. */
 export class Unsupported extends Error {}

@@ -1,4 +1,3 @@
-import type { Clock } from '../base/clock.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 
 /**
@@ -19,53 +18,36 @@ export function revisionOf(index: number): number {
 
 /** Something that a client of Consul can wait for. */
 export interface Subject {
+  /** Throws unless the caller may read it now. */
+  readonly authorize: () => unknown;
   /** Of its last change. @param since A revision that the caller knows; undefined: none. */
   revision(since: number | undefined): number;
   /** Resolves when it may have changed after this revision. Rejects with the signal's reason. */
   changed(since: number, signal: AbortSignal): Promise<unknown>;
 }
 
-export interface Wait {
-  /** As the client brings it; 0: it has no answer yet. */
-  readonly index: number;
-  readonly ms: number;
-  /** Aborted when the client has gone. */
-  readonly signal: AbortSignal;
-}
+/** Runs `wait`, and aborts its signal at the query's timeout. Rejects if the query fails for another reason. */
+export type Hold = (wait: (signal: AbortSignal) => Promise<void>) => Promise<void>;
 
-/** Waits until the subject has changed or the time is over. Returns the index of the answer. */
+/**
+ * Waits until the subject has changed or the query times out. Returns the index of the response.
+ *
+ * @param index From the request; 0 if the client has no response yet.
+ */
 export async function untilChanged(
   subject: Subject,
-  { index, ms, signal }: Wait,
-  { clock, state }: { readonly clock: Clock; readonly state: () => Registry },
+  index: number,
+  state: () => Registry,
+  hold: Hold,
 ): Promise<number> {
   const known = index - indexOffset;
   // An index from elsewhere says nothing about this cluster. 0 is the revision of one that is still empty.
   if (known < 0 || known > state().position.revision) return indexOf(subject.revision(undefined), state());
   const present = (): number => indexOf(subject.revision(known), state());
   if (present() > index) return present();
-  // One signal for both: a member has thousands of these.
-  const end = new AbortController();
-  let isOver = false;
-  const timer = clock.setTimer(ms, () => {
-    isOver = true;
-    end.abort();
+  const isRolledBack = (): boolean => state().position.revision < known;
+  await hold(async (signal) => {
+    while (!isRolledBack() && present() <= index) await subject.changed(known, signal);
   });
-  const leave = (): void => end.abort(signal.reason);
-  signal.addEventListener('abort', leave);
-  if (signal.aborted) leave();
-  try {
-    while (present() <= index) {
-      await subject.changed(known, end.signal);
-      // The state was replaced by an older one.
-      if (state().position.revision < known) break;
-    }
-    return present();
-  } catch (error) {
-    if (!isOver) throw error;
-    return Math.max(index, present());
-  } finally {
-    timer.cancel();
-    signal.removeEventListener('abort', leave);
-  }
+  return isRolledBack() ? indexOf(subject.revision(undefined), state()) : Math.max(index, present());
 }

@@ -3,7 +3,10 @@ import { readBody } from '../http/request-body.ts';
 import { parseJson } from './json-text.ts';
 import { BadRequest, durationMs } from './parameters.ts';
 
-/** Of the body of a request. */
+/** Each item costs time before other limits apply. No registration can hold this many checks or ports. */
+const listItemsMax = 1_000;
+
+/** The request is too large. */
 export class TooLarge extends Error {}
 
 export function bodyOf(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
@@ -94,6 +97,7 @@ export class Fields {
   parts(name: string): readonly Fields[] {
     const value = this.#get(name) ?? [];
     if (!Array.isArray(value)) throw this.#mistake(name, 'a list');
+    if (value.length > listItemsMax) throw this.#mistake(name, `a list of at most ${listItemsMax} items`);
     return value.map((each, i) => new Fields(each, `${this.#at(name)}[${i}]`));
   }
 

@@ -125,7 +125,9 @@ function httpCheck(fields: Fields, text: string, service: CheckedService): Nativ
   const tls = url.protocol === 'https:';
   const port = Number(url.port || (tls ? 443 : 80));
   const headers = fields.entries('Header').flatMap(([name, values]) => {
-    if (!Array.isArray(values)) throw new BadRequest(`Request decode failed: Header.${name} must be a list of strings`);
+    if (!Array.isArray(values) || values.some((value) => typeof value === 'object' && value !== null)) {
+      throw new BadRequest(`Request decode failed: Header.${name} must be a list of strings`);
+    }
     return values.map((value) => ({ name, value: String(value) }));
   });
   const given = headers.find(({ name }) => name.toLowerCase() === 'host')?.value.replace(/:\d+$/, '');

@@ -1,8 +1,12 @@
 import type { IncomingMessage } from 'node:http';
+import { needFeature } from '../api/caught-up.ts';
 import { checkedNamespace } from '../api/field-checks.ts';
+import { leaderLost, retried } from '../api/retried-writes.ts';
 import type { Caller } from '../api/types.ts';
+import { checkCredential } from '../auth/current-credential.ts';
 import { RollcallError } from '../base/errors.ts';
-import { jsonType, type Page, textType } from '../http/routes.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
+import { type Page, textType } from '../http/routes.ts';
 import { Agent } from './agent.ts';
 import {
   type Answer,
@@ -10,24 +14,29 @@ import {
   type Asked,
   checkDatacenter,
   Failed,
-  MadeText,
+  isRead,
   need,
+  Unknown,
   Unsupported,
   unsupported,
   WrongMethod,
 } from './asked.ts';
 import { TooLarge } from './body.ts';
 import { CatalogPaths } from './catalog-paths.ts';
+import { CatalogWrites } from './catalog-writes.ts';
 import { givenToken } from './given-token.ts';
-import { wideJson } from './json-text.ts';
+import { KeyChanges } from './key-changes.ts';
 import { KeyPaths, type KeysOptions } from './key-paths.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { BadRequest, Parameters } from './parameters.ts';
-import { Registrations, type RegistrationsOptions, Unknown } from './registrations.ts';
-import { untilStarted } from './repeated.ts';
+import { RegistrationWriter } from './registration-writer.ts';
+import { Registrations, type RegistrationsOptions } from './registrations.ts';
 import { remotePaths } from './remote-reads.ts';
+import { encodedBody } from './response-body.ts';
+import { responseBounds, type ResponseResources, ResponseWork } from './response-work.ts';
 import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
 import { SessionPaths } from './session-paths.ts';
+import { TimeSlices } from './time-slices.ts';
 import { Transactions } from './transactions.ts';
 import { Waiting, type WaitingOptions } from './waiting.ts';
 
@@ -36,7 +45,9 @@ export interface ConsulOptions
     RegistrationsOptions,
     Omit<ServiceReadsOptions, 'members' | 'registered'>,
     WaitingOptions,
-    Pick<KeysOptions, 'config' | 'keys'> {
+    Pick<KeysOptions, 'keys'> {
+  /** Default: that of `responseBounds`. */
+  readonly retainedBytesMax?: number;
   readonly replica: KeysOptions['replica'];
   /** @param token Undefined: that of the header `Authorization`. */
   readonly callerOf: (request: IncomingMessage, token: string | undefined) => Promise<Caller>;
@@ -47,67 +58,113 @@ export class ConsulFront {
   readonly #options: ConsulOptions;
   /** By the first word of their paths. */
   readonly #areas: ReadonlyMap<string, Area>;
+  readonly #resources: ResponseResources;
   #hasStarted = false;
 
   constructor(options: ConsulOptions) {
     this.#options = options;
     const waiting = new Waiting(options);
-    const registrations = new Registrations(options);
-    const { registered } = registrations;
+    const { clock, quotas, replica, retainedBytesMax = responseBounds.retainedBytesMax } = options;
+    this.#resources = {
+      memory: quotas.create('consul_response_bytes', retainedBytesMax),
+      slices: new TimeSlices(clock),
+    };
+    const changes = new KeyChanges(replica);
+    const writer = new RegistrationWriter(options);
+    const registrations = new Registrations(options, writer);
+    const { registered } = writer;
     const members = new Members({ ...options, registered });
     const services = new ServiceReads({ ...options, members, registered }, waiting);
-    const catalog = new CatalogPaths({ members, registrations, services, waiting });
+    const catalog = new CatalogPaths({
+      members,
+      registered,
+      services,
+      waiting,
+      writes: new CatalogWrites(members, writer),
+    });
     this.#areas = new Map<string, Area>([
       ['agent', new Agent({ members, registrations, services })],
       ['catalog', catalog],
       ['health', { answer: (asked, path) => healthAnswer(asked, path, services, catalog) }],
-      ['kv', new KeyPaths(options, waiting)],
-      ['session', new SessionPaths({ ...options, members, registered }, waiting)],
+      ['kv', new KeyPaths(options, waiting, changes)],
+      ['session', new SessionPaths({ ...options, changes, members, writer }, waiting)],
       ['status', members],
       ['txn', new Transactions(options, waiting)],
     ]);
   }
 
   async answer(request: IncomingMessage): Promise<Page> {
-    const gone = new AbortController();
-    const leave = (): void => gone.abort();
+    let work: ResponseWork | undefined;
+    let hasLeft = false;
+    const leave = (): void => {
+      hasLeft = true;
+      work?.end();
+    };
+    // The connection may have further requests.
+    const forget = (): unknown => request.socket.off('close', leave);
     request.socket.once('close', leave);
     try {
-      const parameters = new Parameters(request);
-      const [area = '', ...rest] = parameters.path.split('/');
-      const { clock, clusters, replica } = this.#options;
-      // Those who ask for the status, or for stale answers, want to know at once.
-      if (!this.#hasStarted && area !== 'status' && !parameters.isStale) {
-        this.#hasStarted = await untilStarted(replica, clock);
-      }
-      const caller = await this.#options.callerOf(request, givenToken(request));
-      const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
-      if (!clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);
-      else if (!remotePaths.test(parameters.path)) throw unsupported(`/v1/${parameters.path} of another datacenter`);
-      // Consul Enterprise has namespaces too.
-      const namespace = checkedNamespace('ns', parameters.text('ns'));
-      const asked = { parameters, caller, datacenter, namespace, request, signal: gone.signal };
-      const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
-      if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
-        throw new Unknown(`Consul has no path /v1/${parameters.path}`);
-      }
-      if (answer === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
-      return this.#page(answer, parameters);
+      const asked = await this.#askedIn(request);
+      ({ work } = asked);
+      work.onEnd(forget);
+      if (hasLeft) work.end();
+      const page = await this.#page(asked);
+      if (typeof page.body === 'string' || page.body instanceof Uint8Array) work.end();
+      return page;
     } catch (error) {
+      forget();
+      work?.end();
       // Nobody reads the answer to a client that has left.
-      const page = gone.signal.aborted ? { status: 500, contentType: textType, body: '' } : errorPage(error);
+      const page = hasLeft ? { status: 500, contentType: textType, body: '' } : errorPage(error);
       if (page === undefined) throw error;
       return page;
-    } finally {
-      // The connection may have further requests.
-      request.socket.off('close', leave);
     }
   }
 
-  #page({ body, index, isWide = false, status = 200 }: Answer, parameters: Parameters): Page {
+  async #askedIn(request: IncomingMessage): Promise<Asked> {
+    const parameters = new Parameters(request);
+    // Those who ask for the status, or for stale answers, want to know at once.
+    if (!this.#hasStarted && !parameters.path.startsWith('status/') && !parameters.isStale) await this.#untilStarted();
+    const caller = await this.#options.callerOf(request, givenToken(request));
+    const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
+    if (!this.#options.clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);
+    else if (!remotePaths.test(parameters.path)) throw unsupported(`/v1/${parameters.path} of another datacenter`);
+    // Consul Enterprise has namespaces too.
+    const namespace = checkedNamespace('ns', parameters.text('ns'));
+    const work = new ResponseWork(this.#resources, quotaKeyOf(caller));
+    return { parameters, caller, datacenter, namespace, request, signal: work.signal, work };
+  }
+
+  /** Programs that start with the cluster may call only once. If it does not start, the request itself reports why. */
+  async #untilStarted(): Promise<void> {
+    const { clock, replica } = this.#options;
+    const check = async (): Promise<void> => {
+      replica.assertServing();
+      await needFeature(replica, '', 'key-sessions');
+      this.#hasStarted = true;
+    };
+    await retried(check, clock, [...leaderLost, 'NOT_SERVING']).catch(() => undefined);
+  }
+
+  async #page(asked: Asked): Promise<Page> {
+    const { caller, parameters, request } = asked;
+    const [area = '', ...rest] = parameters.path.split('/');
+    const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
+    if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
+      throw new Unknown(`Consul has no path /v1/${parameters.path}`);
+    }
+    if (answer === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
+    const authorize = (): void => checkCredential(this.#options.access, caller);
+    // A write that was applied must not be reported as forbidden.
+    if (isRead(asked)) authorize();
+    const headers = this.#headers(answer, parameters);
+    return { status: answer.status ?? 200, headers, ...(await encodedBody(answer, asked, authorize)) };
+  }
+
+  #headers({ index }: Answer, parameters: Parameters): Readonly<Record<string, string>> {
     const { replica } = this.#options;
     const { clusterId, leader } = replica.status();
-    const headers = {
+    return {
       // So that a sync notices if it is told to copy from its own cluster.
       'X-Rollcall-Cluster': clusterId,
       ...(index === undefined ? {} : { 'X-Consul-Index': String(index) }),
@@ -117,16 +174,6 @@ export class ConsulFront {
       // What a member has applied is always at hand.
       ...(parameters.has('cached') ? { 'X-Cache': 'HIT', Age: String(Math.floor(replica.ageMs() / 1_000)) } : {}),
     };
-    // Consul answers a missing key, and most changes, without a body.
-    if (body === undefined || status === 404) return { status, contentType: textType, body: '', headers };
-    if (body instanceof MadeText) {
-      return { status, contentType: body.isJson ? jsonType : textType, body: body.text, headers };
-    }
-    if (body instanceof Uint8Array) return { status, contentType: 'application/octet-stream', body, headers };
-    if (isPieces(body)) return { status, contentType: jsonType, body, headers };
-    const indent = parameters.has('pretty') ? 4 : undefined;
-    const text = isWide ? wideJson(body, indent) : JSON.stringify(body, undefined, indent);
-    return { status, contentType: jsonType, body: indent === undefined ? text : `${text}\n`, headers };
   }
 }
 
@@ -164,10 +211,6 @@ async function healthAnswer(asked: Asked, path: string, services: ServiceReads, 
 function partsOf(path: string): readonly [kind: string | undefined, name: string] {
   const at = path.indexOf('/');
   return at < 0 || at === path.length - 1 ? [undefined, ''] : [path.slice(0, at), path.slice(at + 1)];
-}
-
-function isPieces(body: unknown): body is AsyncIterable<string> {
-  return typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
 }
 
 const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {

@@ -121,7 +121,7 @@ class Parser {
   #equals(name: string, isNegated: boolean): Test {
     const value = this.#next('a value').text;
     const found = selector(name, this.#sample);
-    return (entry) => found(entry).some((each) => String(each) === value) !== isNegated;
+    return (entry) => found(entry).some((each) => isEqual(each, value)) !== isNegated;
   }
 
   #contains(name: string, value: string, isNegated: boolean): Test {
@@ -176,18 +176,28 @@ function isMap(value: unknown): boolean {
 function valuesAt(entry: unknown, parts: readonly string[]): readonly unknown[] {
   let found: readonly unknown[] = [entry];
   for (const part of parts) {
-    found = found
-      .flatMap((each) => (Array.isArray(each) ? (each as unknown[]) : [each]))
-      .flatMap((each) => {
-        const isThere = typeof each === 'object' && each !== null && Object.hasOwn(each, part);
-        return isThere ? [(each as Readonly<Record<string, unknown>>)[part]] : [];
-      });
+    const next: unknown[] = [];
+    const add = (each: unknown): void => {
+      const isThere = typeof each === 'object' && each !== null && Object.hasOwn(each, part);
+      if (isThere) next.push((each as Readonly<Record<string, unknown>>)[part]);
+    };
+    for (const each of found) {
+      if (Array.isArray(each)) each.forEach(add);
+      else add(each);
+    }
+    found = next;
   }
   return found;
 }
 
+/** Objects are never converted to text: users choose their keys, and one may be `toString`. */
+function isEqual(value: unknown, wanted: string): boolean {
+  const isScalar = (each: unknown): boolean => typeof each !== 'object' || each === null;
+  return (Array.isArray(value) ? value.every(isScalar) : isScalar(value)) && String(value) === wanted;
+}
+
 function holds(value: unknown, wanted: string): boolean {
-  if (Array.isArray(value)) return value.some((each) => String(each) === wanted);
+  if (Array.isArray(value)) return value.some((each) => isEqual(each, wanted));
   if (typeof value === 'string') return value.includes(wanted);
   return typeof value === 'object' && value !== null && Object.hasOwn(value, wanted);
 }

@@ -1,31 +1,41 @@
 import type { FollowedReplica } from '../api/change-or-time.ts';
 import { checkKey, checkKeyPrefix } from '../api/key-checks.ts';
-import type { ConfigApi, KeyName } from '../api/config-types.ts';
+import type { KeyName } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
-import type { Caller } from '../api/types.ts';
+import { retried } from '../api/retried-writes.ts';
+import { seenRecords } from '../api/seen-records.ts';
 import type { Access } from '../auth/access.ts';
 import type { Clock } from '../base/clock.ts';
-import { type ConfigKey, configScope } from '../state-machine/config-table.ts';
-import { type KeyStep, ownKeys } from '../state-machine/key-steps.ts';
+import {
+  configKeyOf,
+  configScope,
+  configTableName,
+  configVersionOf,
+  movedBytes,
+} from '../state-machine/config-table.ts';
+import { type KeyStep, ownKeys, stepBounds } from '../state-machine/key-steps.ts';
+import { recordsWith, type TableReader, type TableRecord } from '../state-machine/table.ts';
 import { type Answer, type Area, type Asked, Failed, isRead, unsupported } from './asked.ts';
 import { bodyOf } from './body.ts';
+import type { KeyChanges } from './key-changes.ts';
+import { snapshotOf, type SnapshotQuery } from './key-snapshot.ts';
 import { flagsOf, noHold, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { LazyJson } from './lazy-json.ts';
 import { BadRequest } from './parameters.ts';
 import { leaseOf } from './session-paths.ts';
-import { recordsSubject } from './table-subject.ts';
-import { repeated } from './repeated.ts';
 import type { Waiting } from './waiting.ts';
 
 /** As Consul limits a value. */
 const valueBytesMax = 512 * 1024;
-const pageSize = 1_000;
-/** Keys that a call deletes at the same time. */
-const deletedAtOnce = 64;
+/** The bytes that one command of a recursive delete moves, plus those of its last key. */
+const deletedBytesMax = 2 * 1024 * 1024;
+/** Values share their memory with the state until they are overwritten, so a response counts only this much of them. */
+const countedValueBytesMax = 64 * 1024 * 1024;
+const noValue = new Uint8Array(0);
 
 export interface KeysOptions {
   readonly access: Access;
   readonly clock: Clock;
-  readonly config: Pick<ConfigApi, 'get' | 'list'>;
   readonly keys: KeysApi;
   readonly replica: FollowedReplica;
 }
@@ -34,14 +44,16 @@ export interface KeysOptions {
 export class KeyPaths implements Area {
   readonly #options: KeysOptions;
   readonly #waiting: Waiting;
+  readonly #changes: KeyChanges;
 
-  constructor(options: KeysOptions, waiting: Waiting) {
+  constructor(options: KeysOptions, waiting: Waiting, changes: KeyChanges) {
+    this.#changes = changes;
     this.#options = options;
     this.#waiting = waiting;
   }
 
   async answer(asked: Asked, key: string): Promise<Answer> {
-    const { caller, namespace, parameters, request } = asked;
+    const { namespace, parameters, request } = asked;
     const name = { namespace, key };
     const isPrefix = parameters.has('recurse') || parameters.has('keys');
     if (key === '' && !isPrefix) throw new BadRequest('Missing key name');
@@ -49,35 +61,67 @@ export class KeyPaths implements Area {
     if (request.method === 'PUT') return { body: await this.#put(name, asked) };
     if (request.method === 'DELETE') return { body: await this.#delete(name, asked) };
     if (!isRead(asked)) throw unsupported(`${request.method} /v1/${parameters.path}`);
-    const subject = recordsSubject(this.#options.replica, configScope(namespace), (id) =>
-      isPrefix ? id.startsWith(key) : id === key,
-    );
-    const index = await this.#waiting.until(asked, subject);
-    const found = await this.#read(name, isPrefix, caller);
-    const [first] = found;
-    if (first === undefined) return { status: 404, body: '', index };
-    if (parameters.has('keys')) return { index, body: foldersOf(found, key, parameters.text('separator')) };
-    if (parameters.has('raw')) return { index, body: first.value };
-    return {
-      index: isPrefix ? index : this.#waiting.at(first.modifyRevision),
-      isWide: true,
-      body: found.map(({ hold, ...each }) => shownKey({ ...each, ...(hold ?? noHold) }, this.#waiting)),
-    };
+    return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
   }
 
-  /** @returns Empty: there are none. */
-  async #read({ key, namespace }: KeyName, isPrefix: boolean, caller: Caller): Promise<readonly ConfigKey[]> {
-    const { config } = this.#options;
-    const freshness = { consistency: 'stale', minRevision: 0 } as const;
-    if (!isPrefix) return (await config.get({ namespace, key, ...freshness }, caller)).keys;
-    const found: ConfigKey[] = [];
-    for (let afterKey = ''; ; ) {
-      const asked = { namespace, prefix: key, keysOnly: false, pageSize, afterKey, ...freshness };
-      const { keys, more } = await config.list(asked, caller);
-      found.push(...keys.filter((each) => !ownKeys.test(each.key)));
-      afterKey = keys.at(-1)?.key ?? '';
-      if (!more) return found;
-    }
+  async #get(key: string, asked: Asked): Promise<Answer> {
+    const { access, replica } = this.#options;
+    const { caller, namespace, parameters, work } = asked;
+    const scope = configScope(namespace);
+    const authorize = (): unknown => access.check('ConfigGet', caller, () => [`${namespace}/${key}`]);
+    const index = await this.#waiting.until(asked, {
+      authorize,
+      ...this.#changes.subject(scope, (id) => id === key, key),
+    });
+    const record = replica.state.table(configTableName).get(scope, key);
+    if (record === undefined) return { status: 404, body: '', index };
+    if (parameters.has('raw')) return { index, body: configVersionOf(record.value).value };
+    await work.reserve(record.value.length);
+    return this.#response([record], this.#waiting.at(record.modifyRevision));
+  }
+
+  async #list(prefix: string, asked: Asked): Promise<Answer> {
+    const { access } = this.#options;
+    const { caller, namespace, parameters, work } = asked;
+    const scope = configScope(namespace);
+    const authorize = (): unknown => access.check('ConfigList', caller, () => [`${namespace}/${prefix}*`]);
+    const matches = (id: string): boolean =>
+      isBelow(prefix, id) &&
+      (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/${id}`, 'key'));
+    const index = await this.#waiting.until(asked, { authorize, ...this.#changes.subject(scope, matches) });
+    const read = (table: TableReader, afterId: string): Iterable<TableRecord> =>
+      seenRecords(access, caller, {
+        namespace,
+        prefix,
+        kind: 'key',
+        read: (part) => recordsWith(table, scope, part, afterId),
+        nameOf: ({ id }) => id,
+      });
+    const hasValues = !parameters.has('keys');
+    let valueBytes = 0;
+    const rowOf = (record: TableRecord): TableRecord => {
+      if (!hasValues) return { ...record, value: noValue };
+      valueBytes += record.value.length;
+      if (valueBytes <= countedValueBytesMax) work.retain(record.value.length);
+      return record;
+    };
+    const records = await this.#snapshot({ scope, read, matches, rowOf }, asked);
+    const [first] = records;
+    if (first === undefined) return { status: 404, body: '', index };
+    if (!hasValues) return { index, body: foldersOf(records, prefix, parameters.text('separator')) };
+    return parameters.has('raw') ? { index, body: configVersionOf(first.value).value } : this.#response(records, index);
+  }
+
+  #snapshot<Row extends { readonly id: string }>(query: SnapshotQuery<Row>, { work }: Asked): Promise<Iterable<Row>> {
+    return snapshotOf(query, this.#options.replica, this.#changes, work);
+  }
+
+  #response(records: Iterable<TableRecord>, index: number): Answer {
+    const body = LazyJson.array(records, (record) => {
+      const { hold = noHold, ...key } = configKeyOf(record);
+      return [shownKey({ ...hold, ...key }, this.#waiting)];
+    });
+    return { index, isWide: true, body };
   }
 
   /** Returns false if a condition does not hold, or another session has the key. */
@@ -97,17 +141,14 @@ export class KeyPaths implements Area {
               ...written,
               leaseId: leaseOf(session) ?? unknownLease,
             };
-    const { clock, keys } = this.#options;
-    const make = () => keys.make({ namespace, steps: [step] }, caller);
-    // To write a value twice, or to get a key twice for one session, changes nothing more.
-    const mayRepeat = step.kind === 'set' || step.kind === 'lock';
-    const { failures } = await (mayRepeat ? repeated(make, clock) : make());
+    const { failures } = await this.#options.keys.make({ namespace, steps: [step] }, caller);
     if (failures[0]?.problem === 'no-session') throw new Failed(`invalid session "${session}"`);
     return failures.length === 0;
   }
 
-  async #delete({ key, namespace }: KeyName, { caller, parameters }: Asked): Promise<boolean> {
-    const { access, keys } = this.#options;
+  async #delete({ key, namespace }: KeyName, asked: Asked): Promise<boolean> {
+    const { caller, parameters } = asked;
+    const { keys } = this.#options;
     const isAny = !parameters.has('cas');
     if (!parameters.has('recurse')) {
       const step: KeyStep = isAny
@@ -116,15 +157,38 @@ export class KeyPaths implements Area {
       return (await keys.make({ namespace, steps: [step] }, caller)).failures.length === 0;
     }
     if (!isAny) throw new BadRequest('Conflicting flags: choose one of cas, recurse');
-    // Otherwise the caller would delete the keys that it sees, and take the others for gone.
-    access.check('ConfigTxn', caller, () => [`${namespace}/${key}*`]);
-    const names = (await this.#read({ key, namespace }, true, caller)).map((each) => each.key);
-    for (let at = 0; at < names.length; at += deletedAtOnce) {
-      const some = names.slice(at, at + deletedAtOnce);
-      await Promise.all(some.map((name) => keys.make({ namespace, steps: [{ kind: 'delete', key: name }] }, caller)));
-    }
+    await this.#deleteTree(key, asked);
     return true;
   }
+
+  /** Deletes the keys that exist after a read barrier, in as many commands as they need. */
+  async #deleteTree(prefix: string, asked: Asked): Promise<void> {
+    const { access, clock, keys, replica } = this.#options;
+    const { caller, namespace } = asked;
+    await retried(() => replica.readBarrier(), clock);
+    access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
+    const scope = configScope(namespace);
+    const query: SnapshotQuery<{ readonly id: string }> = {
+      scope,
+      read: (table, afterId) => recordsWith(table, scope, prefix, afterId),
+      matches: (id) => isBelow(prefix, id),
+      rowOf: ({ id }) => ({ id }),
+    };
+    const steps: KeyStep[] = [];
+    let bytes = 0;
+    for (const { id: key } of await this.#snapshot(query, asked)) {
+      steps.push({ kind: 'delete', key });
+      bytes += movedBytes(replica.state.table(configTableName), namespace, { kind: 'delete', key });
+      if (steps.length < stepBounds.stepsMax && bytes < deletedBytesMax) continue;
+      await keys.make({ namespace, steps: steps.splice(0) }, caller);
+      bytes = 0;
+    }
+    if (steps.length > 0) await keys.make({ namespace, steps }, caller);
+  }
+}
+
+function isBelow(prefix: string, key: string): boolean {
+  return key.startsWith(prefix) && !ownKeys.test(key);
 }
 
 function checkName(key: string, isPrefix: boolean): void {
@@ -133,11 +197,13 @@ function checkName(key: string, isPrefix: boolean): void {
 }
 
 /** Names up to the next separator, each once. */
-function foldersOf(keys: readonly ConfigKey[], prefix: string, separator: string): readonly string[] {
-  if (separator === '') return keys.map(({ key }) => key);
-  const names = keys.map(({ key }) => {
-    const end = key.indexOf(separator, prefix.length);
-    return end < 0 ? key : key.slice(0, end + separator.length);
+function foldersOf(records: Iterable<TableRecord>, prefix: string, separator: string): LazyJson {
+  let last: string | undefined;
+  return LazyJson.array(records, ({ id }) => {
+    const end = separator === '' ? -1 : id.indexOf(separator, prefix.length);
+    const name = end < 0 ? id : id.slice(0, end + separator.length);
+    const isNew = name !== last;
+    last = name;
+    return isNew ? [name] : [];
   });
-  return [...new Set(names)];
 }

@@ -21,7 +21,9 @@ export function flagsOf(digits: string): Uint64 {
 
 /** What a condition names; 0: the key must not be there. */
 export function revisionAt(index: string): number {
-  if (!/^\d{1,16}$/.test(index)) throw new BadRequest('Invalid cas value');
+  if (!/^\d{1,16}$/.test(index) || !Number.isSafeInteger(Number(index))) {
+    throw new BadRequest('Invalid cas value: use the ModifyIndex of the key, or 0 if it must not exist');
+  }
   return Number(index) === 0 ? 0 : revisionOf(Number(index));
 }
 
@@ -31,7 +33,7 @@ export function shownKey(key: Omit<StepRow, 'step'>, waiting: Pick<Waiting, 'at'
     LockIndex: lockIndex,
     Key: key.key,
     Flags: flags,
-    Value: value.length === 0 ? null : Buffer.from(value).toString('base64'),
+    Value: value.length === 0 ? null : Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64'),
     ...(leaseId === 0 ? {} : { Session: sessionIdOf(leaseId) }),
     CreateIndex: waiting.at(createRevision),
     ModifyIndex: waiting.at(modifyRevision),

@@ -35,13 +35,9 @@ export class Members implements Area {
     return this.#nodes().map((node) => withRecord(node, registered.recordOf(namespace, node.Node) ?? {}));
   }
 
-  has(node: string): boolean {
-    return this.#withId(node) !== undefined;
-  }
-
   /** The node of this member. Undefined: it is not in the cluster yet. */
   own(): Node | undefined {
-    return this.#withId(this.#options.replica.memberId);
+    return this.withId(this.#options.replica.memberId);
   }
 
   /** The service `consul`, which clients take for the servers of Consul. */
@@ -66,7 +62,7 @@ export class Members implements Area {
   }
 
   leaderAddress(): string {
-    const member = this.#withId(this.#options.replica.status().leader);
+    const member = this.withId(this.#options.replica.status().leader);
     return member === undefined ? '' : `${member.Address}:8300`;
   }
 
@@ -94,7 +90,7 @@ export class Members implements Area {
     };
   }
 
-  #withId(id: string): Node | undefined {
+  withId(id: string): Node | undefined {
     return this.#nodes().find(({ Node: name }) => name === id);
   }
 

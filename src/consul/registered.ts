@@ -5,6 +5,7 @@ import { type InstanceReader, StateFollower } from '../health/state-follower.ts'
 import type { Replica } from '../replica/types.ts';
 import type { InstanceName } from '../state-machine/types.ts';
 import { specOf } from '../state-machine/view-codec.ts';
+import type { FormerRegistration } from './registration.ts';
 import { isWritten, nodeService, type WrittenNode, writtenIn } from './written.ts';
 
 /** Where a registration is, and by what clients find it. */
@@ -18,8 +19,32 @@ export interface Registered {
   readonly checkIds: readonly string[];
   /** Ids of services on its node whose status its checks have. */
   readonly aliases: readonly string[];
+  readonly nodeMaintenance: string | undefined;
   /** What is known of the node, if this stands for it. */
   readonly record?: WrittenNode;
+}
+
+export function registeredOf(name: InstanceName, { spec, written }: FormerRegistration): Registered {
+  return {
+    name,
+    id: written.id,
+    node: written.node.name,
+    address: spec.endpoints?.[0]?.address ?? '',
+    checkIds: written.checks.map(({ id }) => id),
+    aliases: written.checks.flatMap(({ alias }) => alias ?? []),
+    nodeMaintenance: written.nodeMaintenance,
+    // Permissions for this service are permissions for nodes.
+    ...(name.service === nodeService ? { record: written.node } : {}),
+  };
+}
+
+const indexes = new WeakMap<Replica, RegisteredInstances>();
+
+/** The one index of a member. It is built at its first use, since most clusters have no Consul clients. */
+export function registeredIn(replica: Replica, clock: Clock): RegisteredInstances {
+  const index = indexes.get(replica) ?? new RegisteredInstances(replica, clock);
+  indexes.set(replica, index);
+  return index;
 }
 
 /**
@@ -32,6 +57,8 @@ export class RegisteredInstances implements InstanceReader {
   readonly #byId = new Map<string, Set<Registered>>();
   readonly #byCheck = new Map<string, Set<Registered>>();
   readonly #byNode = new Map<string, Set<Registered>>();
+  readonly #byAlias = new Map<string, Set<Registered>>();
+  readonly #listeners: ((changed: Registered) => void)[] = [];
   readonly #records = new Map<string, Registered>();
   #found = new Set<string>();
   #isWhole = false;
@@ -53,6 +80,27 @@ export class RegisteredInstances implements InstanceReader {
 
   withId(namespace: string, id: string): readonly Registered[] {
     return [...(this.#byId.get(keyOf(namespace, id)) ?? [])];
+  }
+
+  withIdOnNode(namespace: string, node: string, id: string): readonly Registered[] {
+    // A fleet may use one id on every node, or one node for every id.
+    const [byId, byNode] = [this.#byId.get(keyOf(namespace, id)), this.#byNode.get(keyOf(namespace, node))];
+    if (byId === undefined || byNode === undefined) return [];
+    return [...(byId.size < byNode.size ? byId : byNode)].filter((each) => each.id === id && each.node === node);
+  }
+
+  /** The registrations of a node that have an alias check of this service id. */
+  withAliasOf(namespace: string, node: string, id: string): readonly Registered[] {
+    return [...(this.#byAlias.get(JSON.stringify([namespace, node, id])) ?? [])];
+  }
+
+  withAliases(): readonly Registered[] {
+    return [...this.#byAlias.values()].flatMap((set) => [...set]);
+  }
+
+  /** Calls the listener for each registration that is added, changed or removed. */
+  onChange(listener: (changed: Registered) => void): void {
+    this.#listeners.push(listener);
   }
 
   withCheck(namespace: string, checkId: string): readonly Registered[] {
@@ -81,16 +129,7 @@ export class RegisteredInstances implements InstanceReader {
     this.gone(name);
     if (written === undefined) return;
     const key = keyOf(name.namespace, `${name.service}/${name.id}`);
-    const registered: Registered = {
-      name,
-      id: written.id,
-      node: written.node.name,
-      address: spec.endpoints[0]?.address ?? '',
-      checkIds: written.checks.map(({ id }) => id),
-      aliases: written.checks.flatMap(({ alias }) => alias ?? []),
-      // Rights to this service are rights to nodes.
-      ...(name.service === nodeService ? { record: written.node } : {}),
-    };
+    const registered = registeredOf(name, { spec, written });
     this.#all.set(key, registered);
     if (registered.record !== undefined) this.#records.set(keyOf(name.namespace, registered.node), registered);
     if (!this.#isWhole) this.#found.add(key);
@@ -98,6 +137,7 @@ export class RegisteredInstances implements InstanceReader {
       const set = index.get(text) ?? new Set();
       index.set(text, set.add(registered));
     }
+    for (const listener of this.#listeners) listener(registered);
   }
 
   gone(name: InstanceName): void {
@@ -113,6 +153,7 @@ export class RegisteredInstances implements InstanceReader {
       set?.delete(registered);
       if (set?.size === 0) index.delete(text);
     }
+    for (const listener of this.#listeners) listener(registered);
   }
 
   rereads(): void {
@@ -127,9 +168,10 @@ export class RegisteredInstances implements InstanceReader {
     for (const listener of this.#waiting) listener();
   }
 
-  *#places({ checkIds, id, name: { namespace }, node }: Registered) {
+  *#places({ aliases, checkIds, id, name: { namespace }, node }: Registered) {
     yield [this.#byId, keyOf(namespace, id)] as const;
     yield [this.#byNode, keyOf(namespace, node)] as const;
+    for (const alias of aliases) yield [this.#byAlias, JSON.stringify([namespace, node, alias])] as const;
     for (const check of new Set(checkIds)) yield [this.#byCheck, keyOf(namespace, check)] as const;
   }
 }

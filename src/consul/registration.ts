@@ -1,10 +1,12 @@
 import { apiBounds } from '../api/bounds.ts';
 import { placedId } from '../base/placed-id.ts';
 import { rollcall } from '../gen/rollcall.js';
+import { isInstanceName } from '../state-machine/names.ts';
+import type { InstanceName } from '../state-machine/types.ts';
 import { Fields } from './body.ts';
 import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
 import { BadRequest } from './parameters.ts';
-import { nodeService, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
+import { isShallow, nestingMax, nodeService, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
 
 export type Spec = rollcall.v1.InstanceSpec.$Properties;
 
@@ -35,11 +37,13 @@ export interface FormerRegistration {
  * again while they run.
  *
  * @param former Undefined: it is new.
+ * @param authorize Applied to each check of the definition.
  * @throws BadRequest
  */
 export function specOf(
   { fields, isOfAgent, namespace, node, nodeMaintenance, replacesChecks }: Definition,
   former: FormerRegistration | undefined,
+  authorize: (check: DefinedCheck) => DefinedCheck = (check) => check,
 ): Spec {
   const name = fields.text('Name') || fields.text('Service');
   if (name === '') throw new BadRequest('Missing service name');
@@ -49,7 +53,7 @@ export function specOf(
   const ports = portsIn(fields);
   const port = fields.whole('Port') || (ports[0]?.port ?? 0);
   const service: CheckedService = { id, name, address: given || node.address, port };
-  const checks = isOfAgent ? checksOf(fields, service) : [];
+  const checks = isOfAgent ? checksOf(fields, service).map(authorize) : [];
   const tags = fields.texts('Tags');
   const ownTags = [...new Set(tags)].filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiBounds.tagBytesMax);
   const weights = fields.part('Weights');
@@ -87,6 +91,12 @@ export function specOf(
     ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiBounds.weightMax) }),
   };
   return withChecks({ spec, written }, continued(checks, former, replacesChecks));
+}
+
+/** Undefined if no instance can have such a name. */
+export function nodeRecordName(namespace: string, node: string): InstanceName | undefined {
+  const name = { namespace, service: nodeService, id: placedId(node, node) };
+  return isInstanceName(name) ? name : undefined;
 }
 
 /** An instance that a client of Consul has registered. */
@@ -157,7 +167,6 @@ function continued(
   return [
     ...checks.map(({ native, written }) => {
       const before = known.find((each) => each.written.id === written.id);
-      if (before !== undefined && written.alias !== undefined && before.written.alias === written.alias) return before;
       const { output, status } = before?.written ?? {};
       if (written.status === undefined || status === undefined) return { native, written };
       return { native, written: { ...written, status, ...(output === undefined ? {} : { output }) } };
@@ -181,6 +190,8 @@ function othersIn(fields: Fields): Pick<Written, 'others'> {
   });
   const given = ['Proxy', 'Connect', 'Locality'].flatMap((name): (readonly [string, unknown])[] => {
     const value = Object.fromEntries(fields.entries(name));
+    if (!isShallow(value))
+      throw new BadRequest(`Request decode failed: ${name} is nested deeper than ${nestingMax} levels`);
     return Object.keys(value).length === 0 ? [] : [[name, value]];
   });
   if (ports.length > 0) given.push(['Ports', ports]);

@@ -1,26 +1,28 @@
+import { serviceTarget } from '../api/allowed-commands.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
 import { checkService } from '../api/field-checks.ts';
 import type { ServiceCounts } from '../api/service-counts.ts';
 import type { ServiceQuestion, ServiceView } from '../api/service-view.ts';
 import type { Caller } from '../api/types.ts';
 import type { Access } from '../auth/access.ts';
-import { type Clock, nextTurn } from '../base/clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { untilCalled } from '../base/until-called.ts';
 import { matchAll } from '../filter/compile-filter.ts';
 import { rollcall } from '../gen/rollcall.js';
 import type { Replica } from '../replica/types.ts';
 import type { InstanceName } from '../state-machine/types.ts';
 import { servicesIn, walkViews } from '../state-machine/walk-state.ts';
-import { type Answer, type Asked, MadeText } from './asked.ts';
+import type { Answer, Asked } from './asked.ts';
 import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
+import { chained, firstOccurrence, LazyJson } from './lazy-json.ts';
 import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
 import type { RegisteredInstances } from './registered.ts';
 import { remoteEntries } from './remote-reads.ts';
 import { SharedAnswers } from './shared-answers.ts';
-import { ServiceTags } from './service-tags.ts';
-import { type Check, catalogOf, entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
+import { type NamedTags, ServiceTags } from './service-tags.ts';
+import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
 import { type Instance, nodeService, writtenIn } from './written.ts';
 
@@ -36,8 +38,7 @@ export interface ServiceReadsOptions {
   readonly view: ServiceView;
 }
 
-/** Instances that are read in one turn of the event loop: about a millisecond. */
-const readPerTurnMax = 100;
+const pageSize = 100;
 const checkStatuses: ReadonlySet<string> = new Set(['any', 'passing', 'warning', 'critical']);
 
 /** Services, their instances and their checks, as `catalog/` and `health/` show them. */
@@ -47,6 +48,8 @@ export class ServiceReads {
   readonly #site: Site;
   readonly #tags: ServiceTags;
   readonly #shared: SharedAnswers;
+  /** The ids of each set of callable instances. */
+  readonly #offered = new WeakMap<object, ReadonlySet<string>>();
 
   constructor(options: ServiceReadsOptions, waiting: Waiting) {
     this.#options = options;
@@ -54,7 +57,7 @@ export class ServiceReads {
     const { clock, datacenter, replica } = options;
     this.#site = { datacenter, at: (revision) => waiting.at(revision) };
     this.#shared = new SharedAnswers(clock);
-    this.#tags = new ServiceTags(() => replica.state, clock);
+    this.#tags = new ServiceTags(() => replica.state);
     replica.onReplaced(() => this.#tags.clear());
   }
 
@@ -66,57 +69,55 @@ export class ServiceReads {
 
   /** The names of all services, each with the tags of its instances. */
   async services(asked: Asked): Promise<Answer> {
-    const { access } = this.#options;
-    const { caller, namespace, parameters } = asked;
+    const { caller, namespace, parameters, work } = asked;
     const index = await this.#waiting.until(asked, this.allServices(asked));
-    const isFiltered = parameters.has('node-meta') || parameters.text('filter') !== '';
-    const all = [...(await this.#tags.of(namespace))].filter(
-      ([service]) => service !== nodeService && access.sees(caller, `${namespace}/${service}`),
-    );
-    if (isFiltered)
-      return {
-        index,
-        body: await this.#servicesWith(
-          asked,
-          all.map(([service]) => service),
-        ),
-      };
-    return { index, body: { consul: [], ...Object.fromEntries(all.map(([, { name, tags }]) => [name, tags])) } };
+    if (parameters.has('node-meta') || parameters.text('filter') !== '') {
+      return { index, body: await this.#filteredServices(asked) };
+    }
+    const all = await this.#tags.of(namespace, work);
+    const ofMembers = all.has('consul') ? [] : [['consul', { name: 'consul', tags: [] }] as const];
+    const body = LazyJson.object(chained<readonly [string, NamedTags]>(ofMembers, all), ([service, { name, tags }]) => {
+      if (service !== nodeService && this.#options.access.sees(caller, `${namespace}/${service}`))
+        return [[name, tags]];
+      return service === 'consul' ? [[service, []]] : [];
+    });
+    return { index, body };
   }
 
-  /** Those with an instance that the caller asks for, each with the tags of these. */
-  async #servicesWith(asked: Asked, services: readonly string[]): Promise<Readonly<Record<string, readonly string[]>>> {
+  /** The services with a matching instance, each with the tags of those instances. */
+  async #filteredServices(asked: Asked): Promise<LazyJson> {
     const found = new Map<string, Set<string>>();
     const isOnNode = nodeTest(asked.parameters);
     const filter = filterFor(asked.parameters, catalogOf(sample));
-    const add = (entry: ServiceEntry): void => {
-      if (!isOnNode(entry.Node) || !filter(catalogOf(entry))) return;
-      const { Service: name, Tags: tags } = entry.Service;
-      found.set(name, new Set([...(found.get(name) ?? []), ...tags]));
-    };
-    this.#options.members.entries(asked).forEach(add);
-    for (const service of services) {
-      const entries = await this.#entries(allOf(asked.namespace, service), false, asked.signal);
-      entries.forEach(add);
-      await nextTurn(this.#options.clock);
-    }
-    return Object.fromEntries([...found].map(([name, tags]) => [name, [...tags].sort()]));
+    await this.#options.registered.whole(asked.signal);
+    await asked.work.forEach(this.#allEntries(asked), (entry) => {
+      if (entry === undefined || !isOfService(entry) || !isOnNode(entry.Node) || !filter(catalogOf(entry))) return;
+      const tags = found.get(entry.Service.Service) ?? new Set();
+      for (const tag of entry.Service.Tags) tags.add(tag);
+      found.set(entry.Service.Service, tags);
+    });
+    return LazyJson.object(found, ([name, tags]) => [[name, [...tags].sort()]]);
   }
 
   /** The checks of all services, with one status or `any`. */
   async checks(asked: Asked, status: string): Promise<Answer> {
     if (!checkStatuses.has(status)) throw new BadRequest(`Invalid state ${JSON.stringify(status)}`);
-    const index = await this.#waiting.until(asked, this.allServices(asked));
     const filter = filterFor(asked.parameters, sample.Checks[0]);
-    return {
-      index,
-      body: this.#allChecks(asked, (check) => (status === 'any' || check.Status === status) && filter(check)),
-    };
+    const index = await this.#waiting.until(asked, this.allServices(asked));
+    await this.#options.registered.whole(asked.signal);
+    // Each service brings the check of its machine.
+    const isNewNode = firstOccurrence();
+    const body = LazyJson.array(this.#allEntries(asked), (entry) =>
+      (entry?.Checks ?? [])
+        .filter((check) => check.CheckID !== 'serfHealth' || isNewNode(check.Node))
+        .filter((check) => (status === 'any' || check.Status === status) && filter(check)),
+    );
+    return { index, body };
   }
 
   /** @param shownAs Of one instance; lists are joined. */
   async instances(asked: Asked, service: string, shownAs: (entry: ServiceEntry) => object): Promise<Answer> {
-    const { members, view } = this.#options;
+    const { members, registered, view } = this.#options;
     const { caller, namespace, parameters } = asked;
     const passing = parameters.flag('passing');
     const tags = parameters.all('tag').map((tag) => tag.toLowerCase());
@@ -129,51 +130,49 @@ export class ServiceReads {
       const own = tags.length === 0 ? [] : entry.Service.Tags.map((tag) => tag.toLowerCase());
       return tags.every((tag) => own.includes(tag)) && isOnNode(entry.Node);
     };
+    const render = (entry: ServiceEntry | undefined): readonly object[] =>
+      entry !== undefined && isWanted(entry) ? [shownAs(entry)].flat().filter(filter) : [];
     if (asked.datacenter !== this.#options.datacenter) {
       checkService('service', question.service);
-      const { entries, index } = await remoteEntries(this.#options, asked, question.service);
-      return {
-        index,
-        body: entries
-          .filter(isWanted)
-          .flatMap((entry) => shownAs(entry))
-          .filter(filter),
-      };
+      const { entries, index } = await remoteEntries(this.#options.clusters, this.#waiting, asked, question.service);
+      return { index, body: LazyJson.array(entries, render) };
     }
     const index = await this.#waiting.until(asked, {
-      revision: () => view.of(question, caller).revision,
-      changed: (since, signal) => view.next(question, since, caller, signal),
+      authorize: () => this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]),
+      revision: () => view.read(question).revision,
+      changed: (_, signal) => untilCalled<void>((listener) => view.follow(question, listener), signal),
     });
     // Rollcall has no peering.
     if (parameters.text('peer') !== '') return { index, body: [] };
-    const read = async (): Promise<readonly object[]> => {
-      const own = question.service === 'consul' ? members.entries(asked) : [];
-      const entries = [...own, ...(await this.#entries(question, passing, asked.signal))].filter(isWanted);
-      return entries.flatMap((entry) => shownAs(entry)).filter(filter);
-    };
-    if (question.service === 'consul' || parameters.has('pretty')) return { index, body: await read() };
+    await registered.whole(asked.signal);
+    const own = question.service === 'consul' ? members.entries(asked) : [];
+    const body = LazyJson.array(chained(own, this.#entries(question, passing)), render);
+    if (own.length > 0 || parameters.has('pretty')) return { index, body };
     const key = `${namespace} ${parameters.question}`;
-    const text = this.#shared.of(key, view.read(question), async () => JSON.stringify(await read()));
-    return { index, body: new MadeText(await text, true) };
+    return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
+  }
+
+  authorizeList(caller: Caller): void {
+    this.#options.access.check('ListServices', caller);
   }
 
   /** Some instances as their owners see them: a check that fails does so, even if it fails on all. */
-  own(names: readonly InstanceName[], caller: Caller): readonly ServiceEntry[] {
+  *own(names: readonly InstanceName[], caller: Caller): Generator<ServiceEntry, void, undefined> {
     const { access, replica } = this.#options;
-    access.check('ListServices', caller);
-    return names.flatMap(({ id, namespace, service }) => {
+    this.authorizeList(caller);
+    for (const { id, namespace, service } of names) {
       const view = replica.state.view(namespace, service, id);
-      if (view === undefined || !access.sees(caller, `${namespace}/${service}`)) return [];
-      return [this.#entryOf(rollcall.v1.InstanceView.decode(view), false)];
-    });
+      if (view === undefined || !access.sees(caller, `${namespace}/${service}`)) continue;
+      yield this.#entryOf(rollcall.v1.InstanceView.decode(view), false);
+    }
   }
 
   /** Any instance of the namespace. */
   allServices({ caller, namespace }: Asked): Subject {
-    const { access, counts, replica } = this.#options;
+    const { counts, replica } = this.#options;
     return {
+      authorize: () => this.authorizeList(caller),
       revision: (since) => {
-        access.check('ListServices', caller);
         const { state } = replica;
         const { revision } = state.position;
         if (since === undefined || since < state.historyFloor) return revision;
@@ -183,45 +182,30 @@ export class ServiceReads {
     };
   }
 
-  /** They may be many: made as fast as the client reads them. */
-  async *#allChecks(asked: Asked, isWanted: (check: Check) => boolean): AsyncGenerator<string, void, undefined> {
-    const { access, clock, replica } = this.#options;
+  /** The members, and every instance that the caller may read. Yields undefined for a skipped service. */
+  *#allEntries(asked: Asked): Generator<ServiceEntry | undefined, void, undefined> {
+    const { access, members, replica } = this.#options;
     const { caller, namespace } = asked;
-    const onMembers = this.#options.members.entries(asked).flatMap(({ Checks: all }) => all);
-    /** Nodes whose own check was listed: each of their services brings it. */
-    const nodes = new Set(onMembers.map(({ Node: node }) => node));
-    const own = JSON.stringify(onMembers.filter(isWanted)).slice(0, -1);
-    yield own;
-    let separator = own === '[' ? '' : ',';
-    for (const { service } of servicesIn(() => replica.state, namespace, readPerTurnMax)) {
-      if (!access.sees(caller, `${namespace}/${service}`)) continue;
-      const entries = await this.#entries(allOf(namespace, service), false, asked.signal);
-      const checks = entries.flatMap(({ Checks: all, Node: { Node: node } }) => {
-        const isKnown = nodes.has(node);
-        nodes.add(node);
-        return all.filter((check) => !(isKnown && check.CheckID === 'serfHealth') && isWanted(check));
-      });
-      if (checks.length > 0) yield `${separator}${JSON.stringify(checks).slice(1, -1)}`;
-      if (checks.length > 0) separator = ',';
-      await nextTurn(clock);
+    yield* members.entries(asked);
+    for (const { service } of servicesIn(() => replica.state, namespace, pageSize)) {
+      if (access.sees(caller, `${namespace}/${service}`)) yield* this.#entries(allOf(namespace, service), false);
+      else yield undefined;
     }
-    yield ']';
   }
 
-  async #entries(question: ServiceQuestion, passing: boolean, signal: AbortSignal): Promise<readonly ServiceEntry[]> {
-    const { clock, registered, replica, view } = this.#options;
-    await registered.whole(signal);
-    const offered = new Set(view.read(question).set.instances.map(({ id }) => id));
-    const found: ServiceEntry[] = [];
-    for (const views of walkViews(() => replica.state, question, readPerTurnMax)) {
+  /** Yields undefined for a skipped instance, so that the reader can pause there. */
+  *#entries(question: ServiceQuestion, passing: boolean): Generator<ServiceEntry | undefined, void, undefined> {
+    const { replica, view } = this.#options;
+    const { set } = view.read(question);
+    const offered = this.#offered.get(set) ?? new Set(set.instances.map(({ id }) => id));
+    this.#offered.set(set, offered);
+    for (const views of walkViews(() => replica.state, question, pageSize)) {
       for (const each of views) {
         const instance = rollcall.v1.InstanceView.decode(each);
         const isOffered = offered.has(instance.spec?.id ?? '');
-        if (isOffered || !passing) found.push(this.#entryOf(instance, isOffered));
+        yield isOffered || !passing ? this.#entryOf(instance, isOffered) : undefined;
       }
-      if (views.length === readPerTurnMax) await nextTurn(clock);
     }
-    return found;
   }
 
   /** The record of a node counts for all that is on it. */

@@ -1,20 +1,29 @@
 import { needFeature } from '../api/caught-up.ts';
 import type { FollowedReplica } from '../api/change-or-time.ts';
 import type { KeysApi } from '../api/keys-api.ts';
-import { type KeySession, keySessionsScope, type OpenedKeySession } from '../state-machine/key-sessions.ts';
+import { configTableName } from '../state-machine/config-table.ts';
+import {
+  type KeySession,
+  keySessionIn,
+  keySessionsIn,
+  keySessionsScope,
+  type OpenedKeySession,
+} from '../state-machine/key-sessions.ts';
 import { type Answer, type Area, type Asked, Failed, need } from './asked.ts';
 import { bodyOf, Fields } from './body.ts';
 import { parseJson } from './json-text.ts';
+import type { KeyChanges } from './key-changes.ts';
+import { LazyJson } from './lazy-json.ts';
 import type { Members } from './members.ts';
 import { BadRequest, durationMs } from './parameters.ts';
-import type { RegisteredInstances } from './registered.ts';
-import { recordsSubject } from './table-subject.ts';
+import type { RegistrationWriter } from './registration-writer.ts';
 import type { Waiting } from './waiting.ts';
 
 export interface SessionsOptions {
   readonly keys: KeysApi;
-  readonly members: Pick<Members, 'has'>;
-  readonly registered: Pick<RegisteredInstances, 'onNode' | 'whole' | 'withCheck'>;
+  readonly changes: KeyChanges;
+  readonly members: Pick<Members, 'withId'>;
+  readonly writer: Pick<RegistrationWriter, 'caughtUp' | 'registered'>;
   readonly replica: FollowedReplica & { readonly memberId: string };
 }
 
@@ -77,15 +86,27 @@ export class SessionPaths implements Area {
 
   async #read(asked: Asked, call: 'info' | 'list' | 'node', name: string): Promise<Answer> {
     need('GET', asked);
-    const { keys, replica } = this.#options;
-    const index = await this.#waiting.until(
-      asked,
-      recordsSubject(replica, keySessionsScope, () => true),
-    );
-    const leaseId = call === 'info' ? (leaseOf(name) ?? 0) : undefined;
-    const own = keys.sessions(asked.caller, leaseId).filter(({ namespace }) => namespace === asked.namespace);
-    const shown = own.map((each) => this.#shown(each));
-    return { index, body: call === 'node' ? shown.filter(({ Node }) => Node === name) : shown };
+    const { changes, keys, replica } = this.#options;
+    const { caller, namespace } = asked;
+    const authorize = (): void => keys.authorizeSessionList(caller);
+    const index = await this.#waiting.until(asked, { authorize, ...changes.subject(keySessionsScope, () => true) });
+    const found =
+      call === 'info' ? [keySessionIn(replica.state.table(configTableName), leaseOf(name) ?? 0)] : this.#all();
+    const body = LazyJson.array(found, (session) => {
+      if (session?.namespace !== namespace || !keys.isSessionVisible(session, caller)) return [];
+      return [this.#shown(session)].filter(({ Node }) => call !== 'node' || Node === name);
+    });
+    return { index, body };
+  }
+
+  /** Looks up each session separately, since the table may change while the response is sent. */
+  *#all(): Generator<OpenedKeySession, void, undefined> {
+    for (let after = 0; ; ) {
+      const [next] = keySessionsIn(this.#options.replica.state.table(configTableName), after);
+      if (next === undefined) return;
+      yield next;
+      after = next.leaseId;
+    }
   }
 
   async #open({ caller, namespace, request, signal }: Asked): Promise<string> {
@@ -122,19 +143,15 @@ export class SessionPaths implements Area {
 
   /** What a session names must be there. */
   async #checkThere({ node, nodeChecks, serviceChecks }: About, namespace: string, signal: AbortSignal): Promise<void> {
-    const { members, registered } = this.#options;
-    if (!members.has(node)) {
-      await registered.whole(signal);
-      if (registered.onNode(namespace, node).length === 0)
-        throw new Failed(`Missing node ${JSON.stringify(node)}: register it first`);
+    const { members, writer } = this.#options;
+    const { registered } = writer;
+    const isMember = members.withId(node) !== undefined;
+    const named = [...nodeChecks.filter((id) => id !== 'serfHealth'), ...serviceChecks.map(({ ID }) => ID)];
+    if (isMember && named.length === 0) return;
+    await writer.caughtUp(signal);
+    if (!isMember && registered.onNode(namespace, node).length === 0) {
+      throw new Failed(`Missing node ${JSON.stringify(node)}: register it first`);
     }
-    const ofServices = Array.isArray(serviceChecks)
-      ? serviceChecks.map((each: unknown) => new Fields(each, 'ServiceChecks').text('ID'))
-      : [];
-    const ofNode = Array.isArray(nodeChecks) ? nodeChecks.map(String) : [];
-    const named = [...ofNode.filter((id) => id !== 'serfHealth'), ...ofServices];
-    if (named.length === 0) return;
-    await registered.whole(signal);
     const missing = named.find((id) => registered.withCheck(namespace, id).length === 0);
     if (missing !== undefined) throw new Failed(`Missing check ${JSON.stringify(missing)}: register it first`);
   }

@@ -260,6 +260,11 @@ function seenChecks({ condition, spec }: Instance, service: Service, written: Wr
 /** Has every field that a filter may name. */
 export const sample = entryOf({ spec: { service: 'any', id: 'any' } }, false, { datacenter: '', at: () => 1 });
 
+export function worstOf(checks: readonly Pick<Check, 'Status'>[]): Status {
+  const has = (status: Status): boolean => checks.some((check) => check.Status === status);
+  return has('critical') ? 'critical' : has('warning') ? 'warning' : 'passing';
+}
+
 /** Not the record of a node. */
 export function isOfService({ Service: service }: ServiceEntry): boolean {
   return service.Service !== nodeService;

@@ -1,9 +1,10 @@
-import type { KeysApi, StepsAnswer } from '../api/keys-api.ts';
+import { type KeysApi, returnsValues, type StepsAnswer } from '../api/keys-api.ts';
 import { type KeyStep, stepBounds, type StepFailure } from '../state-machine/key-steps.ts';
 import { type Answer, type Area, type Asked, need, unsupported } from './asked.ts';
 import { bodyOf, Fields, TooLarge } from './body.ts';
 import { parseJson } from './json-text.ts';
 import { flagsOf, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { LazyJson } from './lazy-json.ts';
 import { BadRequest } from './parameters.ts';
 import { leaseOf, sessionIdOf } from './session-paths.ts';
 import type { Waiting } from './waiting.ts';
@@ -59,9 +60,12 @@ export class Transactions implements Area {
       throw new TooLarge(`The transaction has ${operations.length} operations, at most ${stepsMax} are allowed`);
     }
     const steps = operations.map(stepOf);
+    // Afterwards it would be too late to reject a transaction that writes.
+    if (returnsValues(steps)) await asked.work.reserve(stepBounds.readBytesMax);
     const answer = await this.#options.keys.make({ namespace, steps }, caller);
     if (answer.failures.length === 0) {
-      return { body: { Results: this.#results(steps, answer), Errors: null }, isWide: true };
+      const body = LazyJson.object([{ Results: this.#results(steps, answer), Errors: null }], Object.entries);
+      return { body, isWide: true };
     }
     const errors = answer.failures.map((each) => {
       return { OpIndex: each.step, What: this.#textOf(each, steps[each.step]) };
@@ -69,8 +73,8 @@ export class Transactions implements Area {
     return { status: 409, body: { Results: null, Errors: errors } };
   }
 
-  #results(steps: readonly KeyStep[], { revision, rows }: StepsAnswer): readonly object[] {
-    return steps.flatMap((step, i) => {
+  #results(steps: readonly KeyStep[], { revision, rows }: StepsAnswer): LazyJson {
+    return LazyJson.array(steps.entries(), ([i, step]) => {
       const found = rows.filter((row) => row.step === i);
       if (found.length === 0 && step.kind === 'get-if-there') return [{ KV: emptyKey(step.key) }];
       return found.map(({ createRevision, modifyRevision, ...row }) => {

@@ -1,60 +1,111 @@
-import { untilFresh } from '../api/fresh-state.ts';
-import type { Clock } from '../base/clock.ts';
+import type { Access } from '../auth/access.ts';
+import { checkCredential } from '../auth/current-credential.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
+import { quotaKeyOf, type Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import type { Replica } from '../replica/types.ts';
 import type { Asked } from './asked.ts';
-import { indexOf, type Subject, untilChanged } from './blocking.ts';
+import { type Hold, indexOf, type Subject, untilChanged } from './blocking.ts';
 import { BadRequest } from './parameters.ts';
 
 export interface WaitingOptions {
+  readonly access: Access;
   readonly clock: Clock;
+  readonly quotas: Quotas;
   readonly replica: Replica;
   /** Default: that of `waitingBounds`. */
   readonly waitingMax?: number;
 }
 
 export const waitingBounds = {
-  /** Queries of a member that wait for a change: each holds a connection. */
+  /** Blocking queries of a member. Each holds a connection. */
   waitingMax: 5_000,
   defaultWaitMs: 300_000,
   waitMsMax: 600_000,
+  /** Below the default `LockDelay`, so that a lock holder learns of a partition before its lock can pass on. */
+  leaderlessMsMax: 8_000,
 };
 
-/** Queries that wait for a change, and the indexes of answers. */
+/** What must stay true while a query waits. */
+interface Conditions extends Pick<Subject, 'authorize'> {
+  readonly needsLeader: boolean;
+}
+
+interface HeldQuery extends Conditions, Pick<Asked, 'caller'> {
+  readonly end: AbortController;
+}
+
+const reviewEveryMs = 500;
+const timedOut = new Error('the query has timed out');
+
+/** Blocking queries, and the indexes of responses. */
 export class Waiting {
   readonly #options: WaitingOptions;
-  #count = 0;
+  readonly #quota: SharedQuota;
+  readonly #held = new Set<HeldQuery>();
+  #timer: Timer | undefined;
+  /** The revision of the permissions at the last review. */
+  #reviewedAt = -1;
 
   constructor(options: WaitingOptions) {
     this.#options = options;
+    this.#quota = options.quotas.create('consul_blocking_queries', options.waitingMax ?? waitingBounds.waitingMax);
   }
 
-  /** Waits for what the client does not know yet. Returns the index of the answer. */
-  async until({ parameters, signal }: Asked, subject: Subject): Promise<number> {
-    const { clock, replica, waitingMax = waitingBounds.waitingMax } = this.#options;
-    const { index } = parameters;
+  /**
+   * Waits for a change that the client does not know yet, and returns the index of the response. Checks permission and
+   * freshness before, during and after the wait.
+   */
+  async until(asked: Asked, subject: Subject): Promise<number> {
+    const { access, replica } = this.#options;
+    const { caller, parameters } = asked;
+    const { index, isStale } = parameters;
     if (parameters.has('stale') && parameters.has('consistent')) {
       throw new BadRequest('Conflicting consistency: choose one of stale, consistent');
     }
-    const ms = parameters.waitMs(waitingBounds.defaultWaitMs, waitingBounds.waitMsMax);
-    const { leader } = replica.status();
-    // Whoever waits for the next change gets what comes after it, and needs no proof that there was none before.
-    const isNext = index > this.at(0) && index <= this.now() && leader !== '' && !parameters.has('consistent');
-    const consistency = parameters.isStale || isNext ? 'stale' : 'linearizable';
-    await untilFresh(replica, { consistency, minRevision: 0 });
-    if (this.#count >= waitingMax) {
-      const message = `this member has ${this.#count} waiting queries, the maximum; ask another one`;
-      throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
-    }
-    this.#count += 1;
+    waitMsOf(asked);
+    const check = async (isUpToDate: boolean): Promise<void> => {
+      const needsBarrier = !isStale && (!isUpToDate || parameters.has('consistent') || this.#isCutOff());
+      if (needsBarrier) await replica.readBarrier();
+      replica.assertServing();
+      checkCredential(access, caller);
+      subject.authorize();
+    };
+    // A client that waits for the next change needs no proof that there was none before.
+    await check(index > this.at(0) && index <= this.now() && replica.status().leader !== '');
+    const hold: Hold = async (wait) => {
+      await this.hold(asked, { authorize: subject.authorize, needsLeader: !isStale }, wait);
+      await check(true);
+    };
+    return untilChanged(subject, index, () => replica.state, hold);
+  }
+
+  /** Runs `wait` as a blocking query: see `Hold`. */
+  async hold(asked: Asked, conditions: Conditions, wait: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { clock } = this.#options;
+    const { caller, work } = asked;
+    const ms = waitMsOf(asked);
+    const end = new AbortController();
+    const holding = this.#quota.acquire(quotaKeyOf(caller), () => end.abort(this.#overloaded()));
+    if (holding === undefined) throw this.#overloaded();
+    const query = { caller, end, ...conditions };
+    const timeout = clock.setTimer(ms, () => end.abort(timedOut));
+    const stop = work.onEnd((reason) => end.abort(reason));
+    this.#held.add(query);
+    this.#scheduleReview();
     try {
-      return await untilChanged(subject, { index, ms, signal }, { clock, state: () => replica.state });
+      await wait(end.signal);
+    } catch (error) {
+      if (error !== timedOut) throw error;
     } finally {
-      this.#count -= 1;
+      this.#held.delete(query);
+      holding.release();
+      timeout.cancel();
+      stop();
     }
   }
 
-  /** Of an answer for which nobody can wait. */
+  /** The index of a response for which nobody can wait. */
   now(): number {
     return this.at(this.#options.replica.state.position.revision);
   }
@@ -62,4 +113,50 @@ export class Waiting {
   at(revision: number): number {
     return indexOf(revision, this.#options.replica.state);
   }
+
+  /** The age also exposes a member that still believes in a leader. With slow ticks, an election may take longer. */
+  #isCutOff(): boolean {
+    const { replica } = this.#options;
+    return replica.ageMs() >= Math.max(waitingBounds.leaderlessMsMax, 2 * replica.electionTimeoutMs);
+  }
+
+  #scheduleReview(): void {
+    this.#timer ??= this.#options.clock.setTimer(reviewEveryMs, () => this.#review(), { unref: true });
+  }
+
+  #review(): void {
+    const { access, replica } = this.#options;
+    this.#timer = undefined;
+    if (this.#held.size === 0) return;
+    this.#scheduleReview();
+    const isCutOff = this.#isCutOff();
+    const hasChanged = this.#reviewedAt !== access.revision;
+    this.#reviewedAt = access.revision;
+    for (const { authorize, caller, end, needsLeader } of this.#held) {
+      try {
+        replica.assertServing();
+        if (hasChanged || access.expiryOf(caller) !== undefined) checkCredential(access, caller);
+        if (hasChanged) authorize();
+        if (isCutOff && needsLeader) throw noLeader();
+      } catch (error) {
+        end.abort(error);
+      }
+    }
+  }
+
+  #overloaded(): RollcallError {
+    const limit = `this member has ${this.#quota.limit} waiting queries, the maximum`;
+    const message = `${limit}, and no caller has more than this one; use another member`;
+    return new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
+  }
+}
+
+function waitMsOf({ parameters }: Asked): number {
+  return parameters.waitMs(waitingBounds.defaultWaitMs, waitingBounds.waitMsMax);
+}
+
+/** Consul's clients look for the first three words. */
+function noLeader(): RollcallError {
+  const message = 'No cluster leader: this member has lost contact with its cluster; use another member, or ?stale';
+  return new RollcallError('NO_LEADER', message, { retryAfterMs: 1_000 });
 }

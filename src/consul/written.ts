@@ -1,3 +1,4 @@
+import { aliasMarker } from '../api/alias-marker.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import type { rollcall } from '../gen/rollcall.js';
 
@@ -15,6 +16,8 @@ export interface WrittenCheck {
   readonly type: string;
   /** The id of another service on its node, whose status it has. */
   readonly alias?: string;
+  /** The identity that must be allowed to read that service; from feature level 9 on. */
+  readonly aliasOwner?: string;
   /** What the owner says. Undefined: the members check, and their verdict is the status. */
   readonly status?: Status;
   readonly output?: string;
@@ -94,17 +97,29 @@ export function writtenIn({ spec }: Instance): Written | undefined {
   if (text === '') return undefined;
   try {
     const value = JSON.parse(text) as unknown;
-    return isWhole(value) ? value : undefined;
+    if (!isWhole(value)) return undefined;
+    // Permissions cover `spec.service`, so the field must not claim to be another service or a node.
+    const isOwnName = value.name === undefined || value.name.toLowerCase() === spec?.service;
+    const isOwnKind = value.isNode !== true || spec?.service === nodeService;
+    const hidesAlias = value.checks.some(({ alias }) => alias !== undefined) && !text.includes(aliasMarker);
+    return isOwnName && isOwnKind && !hidesAlias ? value : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** Encoding a deeper value could overflow the stack. */
+export const nestingMax = 64;
+
+export function isShallow(value: unknown, levels: number = nestingMax): boolean {
+  if (typeof value !== 'object' || value === null) return true;
+  return levels > 0 && Object.values(value).every((each) => isShallow(each, levels - 1));
 }
 
 type Test = (value: unknown) => boolean;
 const isText: Test = (value) => typeof value === 'string';
 const isNumber: Test = (value) => typeof value === 'number';
 const isTrue: Test = (value) => value === true;
-const isAny: Test = () => true;
 const listOf =
   (test: Test): Test =>
   (value) =>
@@ -130,7 +145,15 @@ function isObject(value: unknown): value is object {
 const isStatus: Test = (value) => value === 'passing' || value === 'warning' || value === 'critical';
 const isCheck = fields(
   { id: isText, name: isText, type: isText },
-  { notes: isText, alias: isText, status: isStatus, output: isText, interval: isText, timeout: isText },
+  {
+    notes: isText,
+    alias: isText,
+    aliasOwner: isText,
+    status: isStatus,
+    output: isText,
+    interval: isText,
+    timeout: isText,
+  },
 );
 const isNode = fields({ name: isText, address: isText }, { id: isText, meta: mapOf(isText), tagged: mapOf(isText) });
 const hasShape = fields(
@@ -146,7 +169,7 @@ const hasShape = fields(
     override: isTrue,
     kind: isText,
     socketPath: isText,
-    others: fields({}, { Proxy: isAny, Connect: isAny, Locality: isAny, Ports: isAny }),
+    others: fields({}, { Proxy: isShallow, Connect: isShallow, Locality: isShallow, Ports: isShallow }),
     maintenance: isText,
     nodeMaintenance: isText,
   },

@@ -12,7 +12,7 @@ import { LeaderContact } from './leader-contact.ts';
 import type { Probe } from './probe.ts';
 import { Removals } from './removals.ts';
 import { reportAnswer, reportQuestion } from './report-messages.ts';
-import { StateFollower } from './state-follower.ts';
+import { type InstanceReader, StateFollower } from './state-follower.ts';
 import { takeReport } from './take-report.ts';
 import type { CheckReport, ChecksReport, HealthReport, HealthReports } from './types.ts';
 import { Verdicts } from './verdicts.ts';
@@ -25,6 +25,8 @@ export interface MemberHealthOptions {
   readonly probe: Probe | undefined;
   /** Where this member listens. */
   readonly listeners: () => readonly Listener[];
+  /** Further leader tasks that follow the instances with checks. */
+  readonly tasks?: readonly (Duty & InstanceReader)[];
 }
 
 /** All that a member does to find out which instances work, as one of many and as the leader. */
@@ -57,7 +59,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       onAnswer: (answer) => this.#hear(answer),
     });
     this.#instances.listen({ added: () => this.#contact.start() });
-    new StateFollower({ replica, clock, readers: [this.#instances, this.#drained] });
+    new StateFollower({ replica, clock, readers: [this.#instances, this.#drained, ...(options.tasks ?? [])] });
     replica.onQuestion('checks', async (from, question) =>
       checksAnswer.encode(this.#leader().answer(from, checksQuestion.decode(question))),
     );
@@ -75,6 +77,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       this.#verdicts,
       new Removals({ ...parts, instances: this.#instances }),
       new DrainKeeper({ ...parts, drained: this.#drained }),
+      ...(this.#options.tasks ?? []),
     ];
   }
 

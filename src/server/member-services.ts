@@ -8,6 +8,7 @@ import { ReplicaClusterApi } from '../api/cluster-api.ts';
 import { ReplicatedRegistryApi } from '../api/registry-api.ts';
 import { ClusterView } from '../api/cluster-view.ts';
 import { noRemotes, type RemoteSource } from '../api/remote-types.ts';
+import { RetriedWrites } from '../api/retried-writes.ts';
 import { SessionHub } from '../api/session-hub.ts';
 import { ServiceView } from '../api/service-view.ts';
 import { ReplicatedTrafficApi } from '../api/traffic-api.ts';
@@ -16,6 +17,8 @@ import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
 import type { Random } from '../base/random.ts';
+import { Quotas } from '../base/shared-quota.ts';
+import { AliasUpdater } from '../consul/alias-updater.ts';
 import type { Listener } from '../health/check-messages.ts';
 import { MemberHealth } from '../health/member-health.ts';
 import type { Probe } from '../health/probe.ts';
@@ -70,6 +73,8 @@ export interface MemberServices {
   readonly clusters: ClusterView;
   readonly config: ReplicatedConfigApi;
   readonly keys: ReplicatedKeysApi;
+  readonly writes: RetriedWrites;
+  readonly quotas: Quotas;
   readonly locks: ReplicatedLocksApi;
   /** Give its duties to the replica. */
   readonly health: MemberHealth;
@@ -115,11 +120,13 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     configuredClientAddresses: options.configuredClientAddresses,
   });
   const { listeners = () => [], probe } = options.health ?? {};
-  const health = new MemberHealth({ replica, clock, random, probe, listeners });
+  const writes = new RetriedWrites({ access, admission, clock, random, replica });
+  const tasks = [new AliasUpdater({ access, clock, replica, writes })];
+  const health = new MemberHealth({ replica, clock, random, probe, listeners, tasks });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const traffic = new ReplicatedTrafficApi({ ...parts, checks: health, reports: health });
   const config = new ReplicatedConfigApi({ replica, admission, clock, access });
-  const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry });
+  const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes });
   const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access });
   const admin = new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() });
   return {
@@ -134,6 +141,8 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     clusters,
     config,
     keys,
+    writes,
+    quotas: new Quotas(),
     locks,
     health,
     access: { rules: access, admin },

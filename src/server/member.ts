@@ -2,6 +2,8 @@ import type { Admission } from '../api/admission.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
 import type { ConfigApi } from '../api/config-types.ts';
 import type { KeysApi } from '../api/keys-api.ts';
+import type { RetriedWrites } from '../api/retried-writes.ts';
+import type { Quotas } from '../base/shared-quota.ts';
 import type { SessionHub } from '../api/session-hub.ts';
 import type { ServiceView } from '../api/service-view.ts';
 import type { ReplicatedTrafficApi } from '../api/traffic-api.ts';
@@ -140,6 +142,8 @@ export class Member {
   readonly traffic: ReplicatedTrafficApi;
   readonly config: ConfigApi;
   readonly keys: KeysApi;
+  readonly writes: RetriedWrites;
+  readonly quotas: Quotas;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
   readonly #remotes: Remotes;
@@ -177,6 +181,8 @@ export class Member {
     this.traffic = services.traffic;
     this.config = services.config;
     this.keys = services.keys;
+    this.writes = services.writes;
+    this.quotas = services.quotas;
     this.view = services.view;
     this.clusters = services.clusters;
     this.#grpc = new GrpcServer({

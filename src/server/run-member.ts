@@ -189,6 +189,7 @@ class MemberRun {
       remotes: () => remoteCounts(member.clusters),
       watchCounts: () => member.hub.counts(),
       callsInFlight: () => member.callsInFlight,
+      quotas: () => member.quotas.all,
       droppedLogLines: () => this.#log.droppedLines(),
     });
     this.#listening = this.#startListeners(member);

@@ -22,7 +22,17 @@ import type { Member } from './member.ts';
 export interface WebServerOptions {
   readonly member: Pick<
     Member,
-    'access' | 'calls' | 'clusters' | 'config' | 'keys' | 'registry' | 'replica' | 'traffic' | 'view'
+    | 'access'
+    | 'calls'
+    | 'clusters'
+    | 'config'
+    | 'keys'
+    | 'quotas'
+    | 'registry'
+    | 'replica'
+    | 'traffic'
+    | 'view'
+    | 'writes'
   >;
   /** Of Rollcall. */
   readonly version: string;
@@ -43,7 +53,7 @@ const connectionsMax = 6_000;
 /** The HTTP port `listen.web`: what it shows of services depends on the rights of the caller. */
 export function webServer(options: WebServerOptions): HttpServer {
   const { member, clock, clusterName, tls, jwt, isOwnName, onError, version } = options;
-  const { access, clusters, config, keys, registry, replica, traffic, view } = member;
+  const { access, clusters, config, keys, quotas, registry, replica, traffic, view, writes } = member;
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
@@ -85,15 +95,15 @@ export function webServer(options: WebServerOptions): HttpServer {
         access,
         clock,
         clusters,
-        config,
         counts,
         datacenter: clusterName,
         keys,
-        registry,
+        quotas,
         replica,
         traffic,
         view,
         version,
+        writes,
         callerOf: (request, token) => callerOf(request, credentials, token),
       }),
     ],

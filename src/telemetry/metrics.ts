@@ -1,4 +1,5 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, type LabelValues, Registry } from 'prom-client';
+import type { Quotas } from '../base/shared-quota.ts';
 import type { Role } from '../raft/types.ts';
 import type { ReplicaStatus } from '../replica/types.ts';
 import type { WatchCounts } from '../watch/types.ts';
@@ -19,6 +20,7 @@ export interface MetricsSource {
   remotes(): { readonly troubled: number; readonly active: number };
   watchCounts(): WatchCounts;
   callsInFlight(): number;
+  quotas(): Quotas['all'];
   droppedLogLines(): number;
 }
 
@@ -99,6 +101,15 @@ export class MemberMetrics {
   readonly unknownSpecFields = this.#counter(
     'rollcall_unknown_spec_fields_total',
     'Fields of registered instances that this version does not know.',
+  );
+
+  // Limits that all callers share.
+  readonly quotaUsed = this.#gauge('rollcall_quota_used', 'Current use of a shared quota.', ['quota']);
+  readonly quotaLimit = this.#gauge('rollcall_quota_limit', 'Limit of a shared quota.', ['quota']);
+  readonly quotaRejections = this.#counter(
+    'rollcall_quota_rejections_total',
+    'Requests rejected or ended because a shared quota was full.',
+    ['quota'],
   );
 
   // The core.
@@ -276,6 +287,12 @@ export class MemberMetrics {
     this.watchBatches.set(watch.batches);
     this.callsInFlight.set(source.callsInFlight());
     this.droppedLogLines.set(source.droppedLogLines());
+    this.quotaRejections.reset();
+    for (const [quota, { limit, rejections, used }] of source.quotas()) {
+      this.quotaUsed.set({ quota }, used);
+      this.quotaLimit.set({ quota }, limit);
+      this.quotaRejections.inc({ quota }, rejections);
+    }
   }
 
   #askStatus(status: ReplicaStatus): void {

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { SharedQuota } from '../../../src/base/shared-quota.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { ReplicaEvent } from '../../../src/replica/events.ts';
@@ -69,6 +70,7 @@ describe('MemberMetrics', () => {
         coalesced: 7,
       }),
       callsInFlight: () => 12,
+      quotas: () => new Map([['queries', new SharedQuota(14)]]),
       droppedLogLines: () => 13,
     });
     const expected: readonly (readonly [string, number])[] = [
@@ -93,6 +95,7 @@ describe('MemberMetrics', () => {
       ['rollcall_config_bytes', 700],
       ['rollcall_api_calls_in_flight', 12],
       ['rollcall_dropped_log_lines', 13],
+      ['rollcall_quota_limit{quota="queries"}', 14],
       ['rollcall_disk_free_bytes', 2 ** 40],
       ['rollcall_writes_limited', 0],
     ];
@@ -122,6 +125,7 @@ describe('MemberMetrics', () => {
         coalesced: 100 * grown,
       }),
       callsInFlight: () => 0,
+      quotas: () => new Map([['queries', new SharedQuota(14)]]),
       droppedLogLines: () => 1_000 * grown,
     });
     const names = ['watch_resets', 'watch_batches', 'watch_coalesced_batches', 'dropped_log_lines'];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { indexOf, untilChanged, type Subject } from '../../../src/consul/blocking.ts';
+import { indexOf, untilChanged, type Hold, type Subject } from '../../../src/consul/blocking.ts';
 import type { Registry } from '../../../src/state-machine/interfaces.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
@@ -10,6 +10,8 @@ class Changing implements Subject {
   last = 50;
   restored: number | undefined;
   #waiting: (() => void)[] = [];
+
+  readonly authorize = (): void => undefined;
 
   revision(): number {
     return this.last;
@@ -38,7 +40,9 @@ class Changing implements Subject {
   }
 
   ask(index: number, signal = new AbortController().signal): Promise<number> {
-    return untilChanged(this, { index, ms: 1_000, signal }, { clock: this.clock, state: () => this.state });
+    const hold: Hold = (wait) =>
+      Promise.race([wait(signal), new Promise<void>((resolve) => this.clock.setTimer(1_000, resolve))]);
+    return untilChanged(this, index, () => this.state, hold);
   }
 }
 

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
 import type { ServiceSet } from '../../../src/api/service-sets.ts';
+import { SharedQuota } from '../../../src/base/shared-quota.ts';
+import { ResponseWork } from '../../../src/consul/response-work.ts';
+import { TimeSlices } from '../../../src/consul/time-slices.ts';
 import { SharedAnswers } from '../../../src/consul/shared-answers.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
@@ -8,7 +11,12 @@ it('makes an answer once for all who ask the same of the same instances', async 
   const shared = new SharedAnswers(clock);
   const [before, after] = [{} as ServiceSet, {} as ServiceSet];
   let made = 0;
-  const ask = (key: string, set: ServiceSet): Promise<string> => shared.of(key, set, async () => `${(made += 1)}`);
+  const resources = { memory: new SharedQuota(1), slices: new TimeSlices(clock) };
+  async function* compute(): AsyncGenerator<string> {
+    yield `${(made += 1)}`;
+  }
+  const ask = async (key: string, set: ServiceSet): Promise<unknown> =>
+    (await shared.of(key, set, new ResponseWork(resources, 'user'), compute).next()).value;
   expect(await Promise.all([ask('a', before), ask('a', before), ask('b', before)])).toEqual(['1', '1', '2']);
   expect(await ask('a', after)).toBe('3');
   clock.advance(500);

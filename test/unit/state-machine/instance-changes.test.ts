@@ -3,7 +3,7 @@ import { decodeCommand, encodeCommand } from '../../../src/state-machine/command
 import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
 import { type InstanceChange, mayGrow } from '../../../src/state-machine/types.ts';
 import { golden } from '../../kit/project/golden.ts';
-import { command, Driver, nameOf, reload, specBytes } from './driver.ts';
+import { command, Driver, nameOf, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 
 let driver: Driver;
 const put = (id: string, ifRevision: number, spec = 'one'): InstanceChange => ({

@@ -1,0 +1,188 @@
+import { EventEmitter } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { ServiceCounts } from '../../../src/api/service-counts.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { hashOfToken } from '../../../src/base/token-text.ts';
+import { ConsulFront, type ConsulOptions } from '../../../src/consul/consul-front.ts';
+import type { ProbeTarget } from '../../../src/health/probe.ts';
+import type { Page } from '../../../src/http/routes.ts';
+import { composeServices, type MemberServices } from '../../../src/server/member-services.ts';
+import { type AccessCommand, encodeAccessCommand, type Rule } from '../../../src/state-machine/access-table.ts';
+import { MemoryCluster } from './memory-cluster.ts';
+
+export interface ConsulClusterOptions extends Pick<ConsulOptions, 'retainedBytesMax' | 'waitingMax'> {
+  readonly level?: number;
+  /** Time that passes for the front end whenever it reads the clock, so that its time slices end. */
+  readonly msPerStep?: number;
+}
+
+export interface RequestOptions {
+  /** Default: the first follower. */
+  readonly at?: string;
+  /** The name of a token; '' for none. Default: an administrator. */
+  readonly as?: string;
+  readonly from?: string;
+  readonly socket?: FakeSocket;
+}
+
+export interface ConsulResponse {
+  readonly status: number;
+  readonly text: string;
+  readonly index: string;
+}
+
+export class FakeSocket extends EventEmitter {
+  destroyed = false;
+
+  destroy(): void {
+    this.destroyed = true;
+    this.emit('close');
+  }
+}
+
+/** Three members in memory, each with its use cases and Consul's front end. */
+export class ConsulCluster extends MemoryCluster {
+  readonly services = new Map<string, MemberServices>();
+  readonly probes: ProbeTarget[] = [];
+  readonly closedPorts = new Set<number>();
+  firstLeader = '';
+  follower = '';
+  readonly #fronts = new Map<string, ConsulFront>();
+
+  private constructor(options: ConsulClusterOptions) {
+    super({
+      levels: { min: 1, max: options.level ?? supportedLevels.max },
+      duties: (parts, id) => this.#compose(id, options).health.duties(parts),
+    });
+  }
+
+  static async started(options: ConsulClusterOptions = {}): Promise<ConsulCluster> {
+    const cluster = new ConsulCluster(options);
+    await cluster.startAll();
+    cluster.firstLeader = await cluster.leader();
+    cluster.follower = cluster.firstLeader === 'a' ? 'b' : 'a';
+    for (const { id } of cluster.members) await cluster.call('GET kv/ready', undefined, { at: id });
+    return cluster;
+  }
+
+  /** Starts a request, such as `GET kv/a`, and resolves before its body is read. */
+  open(line: string, body?: unknown, options: RequestOptions = {}): Promise<Page> {
+    const { as = 'root', at = this.follower, from = '10.0.0.1', socket = new FakeSocket() } = options;
+    const [method, path] = line.split(' ');
+    const request = {
+      method,
+      url: `/v1/${path}`,
+      headers: { 'x-consul-token': as },
+      socket: Object.assign(socket, { remoteAddress: from }),
+      iterator: () => [Buffer.from(typeof body === 'string' ? body : (JSON.stringify(body) ?? ''))],
+    };
+    return must(this.#fronts.get(at), 'a front end').answer(request as unknown as IncomingMessage);
+  }
+
+  /** Starts a request without running the cluster. */
+  async send(line: string, body?: unknown, options?: RequestOptions): Promise<ConsulResponse> {
+    const page = await this.open(line, body, options);
+    return { status: page.status, text: await textOf(page), index: page.headers?.['X-Consul-Index'] ?? '' };
+  }
+
+  call(line: string, body?: unknown, options?: RequestOptions): Promise<ConsulResponse> {
+    return this.outcome(this.send(line, body, options), 30_000);
+  }
+
+  async json(path: string, options?: RequestOptions): Promise<unknown> {
+    return JSON.parse((await this.call(`GET ${path}`, undefined, options)).text);
+  }
+
+  /** Cuts all links of a member, and returns a function that heals them. */
+  isolate(id: string): () => void {
+    const links = this.members.flatMap((other) => [[id, other.id] as const, [other.id, id] as const]);
+    for (const link of links) this.network.cut(...link);
+    return () => links.forEach((link) => this.network.heal(...link));
+  }
+
+  /** Gives each name a token and a role with rules such as `read key default/db`, and enforces them. */
+  async enforce(roles: Readonly<Record<string, readonly string[]>>): Promise<void> {
+    for (const [name, lines] of Object.entries(roles)) {
+      const rules = lines.map((line) => line.split(' ')).map(([verb, kind, of]) => ({ verbs: [verb], kind, name: of }));
+      await this.changeAccess({
+        kind: 'put-token',
+        name,
+        hash: hashOfToken(name),
+        createdMs: 0,
+        createdBy: '',
+        expiresMs: 0,
+      });
+      await this.changeAccess({ kind: 'put-role', name, rules: rules as Rule[], identities: [`token:${name}`] });
+    }
+    await this.changeAccess({ kind: 'enforce', enforcement: 'on' });
+  }
+
+  async changeAccess(change: AccessCommand): Promise<void> {
+    const command = encodeAccessCommand(change);
+    await this.outcome(this.execute(this.follower, { kind: 'change-table', table: 'access', command }));
+    await this.hashes();
+  }
+
+  #compose(id: string, { msPerStep = 0, ...limits }: ConsulClusterOptions): MemberServices {
+    const replica = this.replica(id);
+    const clock = must(this.member(id).clock, 'a clock');
+    const probe = (target: ProbeTarget): Promise<{ failure: number }> => {
+      this.probes.push(target);
+      return Promise.resolve({ failure: Number(this.closedPorts.has(target.port)) });
+    };
+    const services = composeServices({
+      version: 'test',
+      replica,
+      clock,
+      random: this.random,
+      peerAddress: `${id}:1`,
+      clientAddress: `${id}:2`,
+      limits: { callsInFlightMax: 2_048, watchesPerConnectionMax: 10, watchBacklogBytesMax: 1 << 22 },
+      health: { probe, listeners: () => [] },
+      administrators: ['root'],
+      onFatal: (error) => this.member(id).fatal.push(error),
+    });
+    const access = services.access.rules;
+    const front = new ConsulFront({
+      ...services,
+      ...limits,
+      access,
+      replica,
+      clock: steppingClock(clock, msPerStep),
+      counts: new ServiceCounts({ replica, access, clock }),
+      datacenter: 'dc1',
+      version: 'test',
+      callerOf: async ({ socket }, token = '') => ({
+        origin: `${socket.remoteAddress}:1`,
+        ...(['', 'root'].includes(token) ? { actor: token || 'anonymous' } : access.ofToken(token)),
+      }),
+    });
+    this.services.set(id, services);
+    this.#fronts.set(id, front);
+    return services;
+  }
+}
+
+export async function textOf({ body }: Page): Promise<string> {
+  if (typeof body === 'string' || body instanceof Uint8Array) return Buffer.from(body).toString();
+  let text = '';
+  for await (const chunk of body) text += chunk;
+  return text;
+}
+
+/** An operation of a transaction. */
+export function kv(Verb: string, Key: string, value: string = ''): object {
+  return { KV: { Verb, Key, Value: Buffer.from(value).toString('base64') } };
+}
+
+function steppingClock(clock: Clock, msPerStep: number): Clock {
+  let addedMs = 0;
+  return {
+    monotonicMs: () => clock.monotonicMs() + (addedMs += msPerStep),
+    wallMs: () => clock.wallMs(),
+    setTimer: (ms, callback) => clock.setTimer(ms, callback),
+    nextTurn: (callback) => clock.setTimer(5, callback),
+  };
+}
