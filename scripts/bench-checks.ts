@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../test/kit/processes/process-cluster.ts';
 import { readOptions, wholeOption } from './command-line.ts';
-import { usageOf } from './million/member-figures.ts';
+import { usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-checks.ts [options]    (after npm run build)
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { onInterruption, readOptions, wholeOption } from './command-line.ts';
 import { Clients } from './consul/clients.ts';
 import { type Servers, startConsul, startRollcall } from './consul/servers.ts';
-import { quantile, usageOf } from './million/member-figures.ts';
+import { quantile, usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-consul.ts [options]    (Linux; after npm run build)
 

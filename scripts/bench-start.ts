@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { commandOf, endsWithUs, launcher, planMembers, ProcessCluster } from '../test/kit/processes/process-cluster.ts';
 import { readOptions, wholeOption } from './command-line.ts';
-import { quantile, usageOf } from './million/member-figures.ts';
+import { quantile, usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-start.ts [options]    (after npm run build)
 

@@ -6,8 +6,8 @@ import { planMembers, ProcessCluster } from '../test/kit/processes/process-clust
 import { buildClient, runJob } from './bench/load-client.ts';
 import { configurationOf } from './bench/settings.ts';
 import { onInterruption, readOptions, wholeOption } from './command-line.ts';
-import { lateness, rise, type Scrape, scrape } from './heartbeats/scrape.ts';
-import { usageOf } from './million/member-figures.ts';
+import { lateness, rise, type Scrape, scrape } from './bench/scrape.ts';
+import { usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-storm.ts [options]    (Linux and Go; after npm run build)
 

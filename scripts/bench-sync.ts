@@ -9,7 +9,7 @@ import { statusIn, syncNamespace } from '../src/sync/status.ts';
 import { endsWithUs, launcher, planMembers, ProcessCluster, waitFor } from '../test/kit/processes/process-cluster.ts';
 import { readOptions, wholeOption } from './command-line.ts';
 import { startConsul } from './consul/servers.ts';
-import { usageOf } from './million/member-figures.ts';
+import { usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-sync.ts --consul FILE [options]    (Linux; after npm run build)
 

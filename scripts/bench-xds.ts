@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { RollcallClient } from '../src/client/client.ts';
 import { planMembers, ProcessCluster, sleep } from '../test/kit/processes/process-cluster.ts';
 import { onInterruption, readOptions, wholeOption } from './command-line.ts';
-import { usageOf } from './million/member-figures.ts';
+import { usageOf } from './bench/member-figures.ts';
 
 const help = `Usage: node --import tsx scripts/bench-xds.ts [options]    (Linux; after npm run build)
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { must } from '../../src/base/assert.ts';
 import { endsWithUs } from '../../test/kit/processes/process-cluster.ts';
-import { usageOf } from '../million/member-figures.ts';
+import { usageOf } from './member-figures.ts';
 
 /** What the program in `load/` is to do. `load/kinds.go` has the kinds. */
 export interface Job {

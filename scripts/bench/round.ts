@@ -1,7 +1,7 @@
 import { must } from '../../src/base/assert.ts';
 import { sleep } from '../../test/kit/processes/process-cluster.ts';
 import type { MeasuredCluster } from '../failover/measured-cluster.ts';
-import { type Usage, usageOf } from '../million/member-figures.ts';
+import { type Usage, usageOf } from './member-figures.ts';
 import { type Job, runJob } from './load-client.ts';
 import { figure, type Sample } from './table.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Pool } from 'undici';
-import { quantile } from '../million/member-figures.ts';
+import { quantile } from '../bench/member-figures.ts';
 
 const patienceMs = 60_000;
 

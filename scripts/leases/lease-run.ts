@@ -1,6 +1,6 @@
 import type { SeededRandom } from '../../src/base/random.ts';
 import { RollcallClient } from '../../src/client/client.ts';
-import { quantile } from '../million/member-figures.ts';
+import { quantile } from '../bench/member-figures.ts';
 import { type ProcessCluster, waitFor } from '../../test/kit/processes/process-cluster.ts';
 import { Keeper, type KeptLease } from './keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
