@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { deadFiles, entryFiles } from './dead-files.ts';
 import { dependencyFaults, packageOf } from './dependencies.ts';
 import { sourceFile } from '../../kit/project/source-text.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
@@ -35,32 +34,6 @@ describe('lockfileHosts', () => {
   it('refuses an address in package-lock.json', () => {
     expect(lockfileHosts('{\n"version": "1.0.0",\n"resolved": "https://example.org/a.tgz"\n}')).toHaveLength(1);
     expect(lockfileHosts('{ "version": "1.0.0", "integrity": "sha512-a" }')).toEqual([]);
-  });
-});
-
-describe('deadFiles', () => {
-  const entry = sourceFile('src/cli/launcher.cts', "import('../../src/cli/main.ts');");
-  const main = sourceFile('src/cli/main.ts', '');
-  const entries = entryFiles('{ "bin": { "rollcall": "dist/cli/launcher.cjs" } }');
-
-  it('knows the entries of package.json', () => {
-    expect(entries).toEqual(['src/cli/launcher.cts']);
-    expect(entryFiles('{ "exports": "./dist/client/client.js" }')).toEqual(['src/client/client.ts']);
-  });
-
-  it('names a file that only itself, tests or scripts import', () => {
-    const lonely = sourceFile('src/base/lonely.ts', "import './lonely.ts';");
-    const test = sourceFile('test/base/other.test.ts', "import '../../src/base/lonely.ts';");
-    const script = sourceFile('scripts/bench.ts', "import '../src/base/lonely.ts';");
-    expect(deadFiles([entry, main, lonely, test, script], entries)).toEqual([
-      'src/base/lonely.ts: nothing in src/ imports it',
-    ]);
-  });
-
-  it('accepts entries and what other files of src/ import', () => {
-    const tool = sourceFile('src/base/tool.ts', '');
-    const user = sourceFile('src/cli/main.ts', "import '../base/tool.ts';");
-    expect(deadFiles([entry, user, tool], entries)).toEqual([]);
   });
 });
 

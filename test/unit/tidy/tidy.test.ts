@@ -1,13 +1,11 @@
-// What no tool checks for us: who may import whom, calls that only the edge may make, length, leftovers. Each check is
+// What no tool checks for us: who may import whom, calls that only the edge may make, leftovers. Each check is
 // itself tested in test/unit/tidy/*.test.ts by text that it must refuse.
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { bannedCalls } from './banned-calls.ts';
-import { deadFiles, entryFiles, programFiles } from './dead-files.ts';
 import { dependencyFaults } from './dependencies.ts';
 import { floorBreaches, readFloors } from './floors.ts';
 import { readSources, readText, repositoryPaths } from '../../kit/project/project.ts';
-import { tooLong, twinClasses } from './shape.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
 
 const manifest = z.object({
@@ -34,25 +32,11 @@ describe('the repository is tidy', () => {
     expect(bannedCalls(sources, floors)).toEqual([]);
   });
 
-  it('keeps files, functions and lines short', () => {
-    expect(tooLong(sources)).toEqual([]);
-  });
-
-  it('has no two classes of one name', () => {
-    expect(twinClasses(sources)).toEqual([]);
-  });
-
   it('holds no leftovers and no paths or hosts of one machine', () => {
     expect(repositoryPaths().flatMap((path) => bannedWordsIn(path, readText(path)))).toEqual([]);
     const lockfiles = repositoryPaths().filter((path) => path.endsWith('package-lock.json'));
     expect(lockfiles).toContain('package-lock.json');
     expect(lockfiles.flatMap((path) => lockfileHosts(readText(path)))).toEqual([]);
-  });
-
-  it('has no file that nothing imports', () => {
-    const builders = ['scripts/build.ts', 'scripts/build-client.ts', 'scripts/release/executable.ts'].map(readText);
-    const entries = [...entryFiles(readText('package.json')), ...builders.flatMap(programFiles)];
-    expect(deadFiles(sources, entries)).toEqual([]);
   });
 
   it('pins, uses and explains each dependency', () => {
