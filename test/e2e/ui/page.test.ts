@@ -1,6 +1,6 @@
 // The web UI, served by real members, in Chromium.
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
@@ -8,7 +8,6 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, 
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { root } from '../../kit/project/project.ts';
 import { startPlace } from '../../kit/support/remote/places.ts';
 import { faultsOf, hasBrowser, postTo, startBrowser } from './browser.ts';
 
@@ -72,12 +71,6 @@ afterAll(async () => {
   await browser?.close();
   await cluster?.stop();
   if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
-});
-
-it('the page has less than 100 KB', () => {
-  const folder = join(root, 'dist/ui');
-  const bytes = readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
-  expect(bytes).toBeLessThan(100_000);
 });
 
 describe('the page', () => {

@@ -1,5 +1,5 @@
-// Reads and applies unified diffs, with more care than patch(1): a hunk goes where its lines stand, and only if they
-// stand in one place.
+// Applies unified diffs more strictly than `applyPatch`: each hunk must match in exactly one place.
+import { parsePatch, type StructuredPatch } from 'diff';
 
 interface Hunk {
   /** Line of the old file, from 1, where the hunk says that it begins; only told in complaints. */
@@ -24,64 +24,33 @@ export interface UnifiedDiff {
 
 /** Reads a diff of existing files, each named as `a/PATH` and `b/PATH`. Throws an Error that begins with `name`. */
 export function parseDiff(name: string, text: string): UnifiedDiff {
-  const lines = text.split('\n');
-  if (lines.at(-1) === '') lines.pop();
-  const first = lines.findIndex((line) => line.startsWith('--- '));
-  if (first === -1) throw new Error(`${name}: no file is named`);
-  const files: FilePatch[] = [];
-  const counts = { removed: 0, added: 0 };
-  let at = first;
-  while (at < lines.length) {
-    const path = /^--- a\/(\S+)$/.exec(lines[at] ?? '')?.[1];
-    if (path === undefined || lines[at + 1] !== `+++ b/${path}`) {
-      throw new Error(`${name}: line ${at + 1} is not the head of an existing file`);
-    }
-    at += 2;
-    const hunks: Hunk[] = [];
-    while (lines[at]?.startsWith('@@ ')) {
-      const read = readHunk(name, lines, at, counts);
-      hunks.push(read.hunk);
-      at = read.next;
-    }
-    if (hunks.length === 0) throw new Error(`${name}: ${path} has no hunk`);
-    files.push({ path, hunks });
+  const start = text.search(/^--- /m);
+  try {
+    if (start === -1) throw new Error('no file is named');
+    const patches = parsePatch(text.slice(start));
+    const lines = patches.flatMap(({ hunks }) => hunks.flatMap((hunk) => hunk.lines));
+    const count = (sign: string): number => lines.filter((line) => line.startsWith(sign)).length;
+    const head = text.slice(0, start).trim();
+    return { head, files: patches.map(filePatchOf), linesRemoved: count('-'), linesAdded: count('+') };
+  } catch (error) {
+    throw new Error(`${name}: ${(error as Error).message}`, { cause: error });
   }
-  return {
-    head: lines.slice(0, first).join('\n').trim(),
-    files,
-    linesRemoved: counts.removed,
-    linesAdded: counts.added,
-  };
 }
 
-function readHunk(
-  name: string,
-  lines: readonly string[],
-  start: number,
-  counts: { removed: number; added: number },
-): { readonly hunk: Hunk; readonly next: number } {
-  const head = /^@@ -(\d+)(?:,(\d+))? \+\d+(?:,(\d+))? @@/.exec(lines[start] ?? '');
-  if (head === null) throw new Error(`${name}: line ${start + 1} is not the head of a hunk`);
-  const linesBefore = Number(head[2] ?? 1);
-  const linesAfter = Number(head[3] ?? 1);
-  const before: string[] = [];
-  const after: string[] = [];
-  let at = start + 1;
-  for (; before.length < linesBefore || after.length < linesAfter; at++) {
-    const line = lines[at];
-    if (line === undefined) throw new Error(`${name}: the hunk of line ${start + 1} is cut short`);
-    const content = line.slice(1);
-    const sign = line === '' ? ' ' : line[0];
-    if (sign !== ' ' && sign !== '-' && sign !== '+') throw new Error(`${name}: line ${at + 1} is not of a hunk`);
-    if (sign !== '+') before.push(content);
-    if (sign !== '-') after.push(content);
-    if (sign === '+') counts.added += 1;
-    if (sign === '-') counts.removed += 1;
-  }
-  if (before.length !== linesBefore || after.length !== linesAfter) {
-    throw new Error(`${name}: the hunk of line ${start + 1} does not hold as many lines as it says`);
-  }
-  return { hunk: { line: Number(head[1]), before, after }, next: at };
+function filePatchOf({ oldFileName = '', newFileName, hunks }: StructuredPatch): FilePatch {
+  const path = oldFileName.slice('a/'.length);
+  if (newFileName !== `b/${path}`) throw new Error(`${oldFileName} is not the head of an existing file`);
+  if (hunks.length === 0) throw new Error(`${path} has no hunk`);
+  const without = (sign: string, lines: readonly string[]): string[] =>
+    lines.filter((line) => !line.startsWith(sign)).map((line) => line.slice(1));
+  return {
+    path,
+    hunks: hunks.map(({ oldStart, lines }) => ({
+      line: oldStart,
+      before: without('+', lines),
+      after: without('-', lines),
+    })),
+  };
 }
 
 /**

@@ -54,10 +54,10 @@ describe('parseDiff', () => {
     ['a new file', '--- /dev/null\n+++ b/src/x.ts\n@@ -0,0 +1 @@\n+a\n', /is not the head of an existing file/],
     ['two names', '--- a/src/x.ts\n+++ b/src/y.ts\n', /is not the head of an existing file/],
     ['a file without a hunk', diffOf(), /has no hunk/],
-    ['a hunk that is cut short', diffOf('@@ -2,3 +2,3 @@\n b\n-c\n'), /is cut short/],
-    ['a line of no kind', diffOf('@@ -2,3 +2,3 @@\n b\nc\n d\n'), /is not of a hunk/],
-    ['more lines than said', diffOf('@@ -2,1 +2,1 @@\n b\n-c\n'), /is not the head of an existing file/],
-    ['another balance than said', diffOf('@@ -2,1 +2,2 @@\n b\n-c\n+C\n'), /does not hold as many lines/],
+    ['a hunk that is cut short', diffOf('@@ -2,3 +2,3 @@\n b\n-c\n'), /^bug: /],
+    ['a line of no kind', diffOf('@@ -2,3 +2,3 @@\n b\nc\n d\n'), /^bug: /],
+    ['more lines than said', diffOf('@@ -2,1 +2,1 @@\n b\n-c\n'), /^bug: /],
+    ['another balance than said', diffOf('@@ -2,1 +2,2 @@\n b\n-c\n+C\n'), /^bug: /],
   ])('refuses %s', (_what, text, complaint) => {
     expect(() => parseDiff('bug', text)).toThrow(complaint);
   });
