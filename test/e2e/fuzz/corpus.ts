@@ -2,11 +2,21 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CorpusEntry } from '../../../scripts/fuzz/cases.ts';
+import { loadMethods } from '../../../scripts/fuzz/proto-methods.ts';
+
+const methods = loadMethods().own.map(({ name }) => name);
 
 export const corpus: readonly CorpusEntry[] = readFileSync(join(import.meta.dirname, 'corpus.txt'), 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'))
-  .map((line) => entryOf(line));
+  .map((line) => entryOf(line))
+  .flatMap((entry) => methodsOf(entry.method).map((method) => ({ ...entry, method })));
+
+/** Expands `*` and `* except METHOD`. */
+function methodsOf(pattern: string): string[] {
+  const [included, excluded] = pattern.split(' except ');
+  return included === '*' ? methods.filter((method) => method !== excluded) : [pattern];
+}
 
 function entryOf(line: string): CorpusEntry {
   const [method, name, messages] = line.split(' | ');
