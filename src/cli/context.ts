@@ -1,6 +1,9 @@
 import type { Readable, Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { Option } from 'commander';
+import type { Clock } from '../base/clock.ts';
+import { SystemClock } from '../base/system-clock.ts';
+import type { ClientOptions } from '../client/client-options.ts';
 import { localServers } from '../client/connection/addresses.ts';
 import type { ClientTls } from '../client/connection/client-tls.ts';
 import { RollcallClient } from '../client/client.ts';
@@ -36,6 +39,12 @@ export interface CliIo {
   readonly screen: Screen | undefined;
   /** Hands every signal of `passedSignals` to the listener, and only there, until the function returned is called. */
   onSignal(listener: (signal: PassedSignal) => void): () => void;
+  /** Replaces the system's time, network and randomness. */
+  readonly runtime?: Pick<ClientOptions, 'clock' | 'connect' | 'random'>;
+}
+
+export function clockOf({ io }: CliContext): Clock {
+  return io.runtime?.clock ?? new SystemClock();
 }
 
 /** A terminal that a command may draw on. */
@@ -175,6 +184,7 @@ export async function withClient<R>(
     spread: patient,
     failFast: !patient,
     onRetry,
+    ...context.io.runtime,
   });
   try {
     return await use(client);

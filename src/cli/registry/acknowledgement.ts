@@ -1,4 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type Clock, timerMsMax } from '../../base/clock.ts';
+import { SystemClock } from '../../base/system-clock.ts';
+import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Watcher, WatchersListed } from '../../client/types.ts';
@@ -15,6 +17,8 @@ export interface Awaited {
   readonly timeoutMs: number;
   /** Ends the waiting. */
   readonly signal: AbortSignal;
+  /** Default: the system clock. */
+  readonly clock?: Clock;
 }
 
 export type Behind = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
@@ -27,22 +31,26 @@ export type Behind = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
  */
 export async function watchersBehind(
   client: RollcallClient,
-  { namespace, revision, service, signal, timeoutMs }: Awaited,
+  { clock = new SystemClock(), namespace, revision, service, signal, timeoutMs }: Awaited,
   isOver: (behind: Behind) => boolean,
 ): Promise<Behind | undefined> {
-  const limit = AbortSignal.timeout(timeoutMs);
-  const late = AbortSignal.any([signal, limit]);
+  const limit = new AbortController();
+  const timer = clock.setTimer(Math.min(timeoutMs, timerMsMax), () => limit.abort());
+  const late = AbortSignal.any([signal, limit.signal]);
   let behind: Behind | undefined;
-  // The loop refers to the limit itself: Node.js 20 frees a time limit that only a combined signal refers to.
-  for (let pauseMs = askMsMin; !late.aborted && !limit.aborted; pauseMs = Math.min(askMsMax, pauseMs * 2)) {
-    try {
-      behind = await client.listWatchers(service, { namespace, behindRevision: revision, signal: late });
-      if (isOver(behind)) break;
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      if (!error.retryable && !late.aborted) throw error;
+  try {
+    for (let pauseMs = askMsMin; !late.aborted; pauseMs = Math.min(askMsMax, pauseMs * 2)) {
+      try {
+        behind = await client.listWatchers(service, { namespace, behindRevision: revision, signal: late });
+        if (isOver(behind)) break;
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        if (!error.retryable && !late.aborted) throw error;
+      }
+      await pause(clock, pauseMs, late);
     }
-    await sleep(pauseMs, undefined, { signal: late }).catch(() => undefined);
+  } finally {
+    timer.cancel();
   }
   return behind;
 }

@@ -1,10 +1,11 @@
 import { constants } from 'node:os';
+import type { Timer } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Lock } from '../../client/locks/lock-types.ts';
 import { ChildCommand } from './child-command.ts';
 import type { CliContext, PassedSignal } from '../context.ts';
-import { environmentFor, silentMs } from '../context.ts';
+import { clockOf, environmentFor, silentMs } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { LockGuard } from './lock-guard.ts';
 import { ownerText } from './lock-text.ts';
@@ -66,7 +67,7 @@ export class LockRunner {
   async #lock(): Promise<Lock | undefined> {
     const { name, reason, ttlMs, waitMs } = this.#plan;
     const { namespace } = this.#context;
-    const timer = setTimeout(() => void this.#tellHolder(), silentMs);
+    const timer = clockOf(this.#context).setTimer(silentMs, () => void this.#tellHolder());
     const limit = waitMs === undefined ? {} : { waitMs };
     try {
       return await this.#client.lock(name, { namespace, reason, ttlMs, signal: this.#interrupted.signal, ...limit });
@@ -74,7 +75,7 @@ export class LockRunner {
       if (this.#interruptedBy !== undefined) return undefined;
       throw error instanceof ClientError ? cliErrorOf(error) : error;
     } finally {
-      clearTimeout(timer);
+      timer.cancel();
     }
   }
 
@@ -91,11 +92,14 @@ export class LockRunner {
     const child = await ChildCommand.start({ command, environment, graceMs, warn: (text) => this.#warn(text) });
     this.#child = child;
     const guard = new LockGuard(child.pid);
-    const guardLock = (): void => guard.allow(lock.remainingMs - guardMs);
+    let renewing: Timer | undefined;
+    const guardLock = (): void => {
+      guard.allow(lock.remainingMs - guardMs);
+      renewing = clockOf(this.#context).setTimer(ttlMs / 6, guardLock);
+    };
     guardLock();
-    const renewing = setInterval(guardLock, ttlMs / 6);
     const onLost = (): void => {
-      clearInterval(renewing);
+      renewing?.cancel();
       this.#stopWithout(child, lock);
     };
     const { lost } = lock;
@@ -103,7 +107,7 @@ export class LockRunner {
     if (lost.aborted) onLost();
     if (this.#interruptedBy !== undefined) this.#onSignal(this.#interruptedBy);
     const exitCode = await child.ended();
-    clearInterval(renewing);
+    renewing?.cancel();
     guard.end();
     lost.removeEventListener('abort', onLost);
     if (!lock.lost.aborted) return exitCode;

@@ -1,10 +1,11 @@
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { Clock } from '../../base/clock.ts';
+import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import type { Lock } from '../../client/locks/lock-types.ts';
-import { type CliContext, type PassedSignal, silentMs } from '../context.ts';
+import { type CliContext, clockOf, type PassedSignal, silentMs } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { isSame, type Settings, settingsOf, variablesOf, writeSettings } from './run-settings.ts';
 import { noAnswerYet, troubleOf } from '../output/trouble.ts';
@@ -53,6 +54,7 @@ const retryMs = 1_000;
 /** The settings of one command: those of its start, and each change while it runs. */
 export class RunConfig {
   readonly #plan: ConfigPlan;
+  readonly #clock: Clock;
   readonly #client: RollcallClient;
   readonly #namespace: string;
   readonly #closed = new AbortController();
@@ -67,10 +69,11 @@ export class RunConfig {
   /** Resolves when the first settings are there, however long that takes. @throws CliError if they cannot be used. */
   static async open(plan: ConfigPlan, context: CliContext, client: RollcallClient): Promise<RunConfig> {
     const { output } = context;
-    const startedMs = performance.now();
+    const clock = clockOf(context);
+    const startedMs = clock.monotonicMs();
     let isTold = false;
     const config = new RunConfig(plan, context, client, (error) => {
-      if (isTold || performance.now() - startedMs < silentMs) return;
+      if (isTold || clock.monotonicMs() - startedMs < silentMs) return;
       isTold = true;
       output.message(`rollcall: the command waits for its settings: ${noAnswerYet(error)}`);
     });
@@ -84,11 +87,13 @@ export class RunConfig {
 
   private constructor(
     plan: ConfigPlan,
-    { namespace }: CliContext,
+    context: CliContext,
     client: RollcallClient,
     onInterrupted: (error: ClientError) => void,
   ) {
+    const { namespace } = context;
     this.#plan = plan;
+    this.#clock = clockOf(context);
     this.#client = client;
     this.#namespace = namespace;
     const { signal } = this.#closed;
@@ -138,7 +143,7 @@ export class RunConfig {
         });
         continue;
       }
-      await sleep(settleMs, undefined, { signal }).catch(() => {});
+      await pause(this.#clock, settleMs, signal);
       if (signal.aborted) return;
       try {
         await this.#tell(command);
@@ -192,7 +197,7 @@ export class RunConfig {
           command.tell(`it restarts without waiting for other instances: ${troubleOf(error)}`);
           return undefined;
         }
-        await sleep(retryMs, undefined, { signal }).catch(() => {});
+        await pause(this.#clock, retryMs, signal);
       }
     }
     return undefined;

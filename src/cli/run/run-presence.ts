@@ -1,4 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type Clock, type Timer, timerMsMax } from '../../base/clock.ts';
+import { SystemClock } from '../../base/system-clock.ts';
+import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { LostInstance, Session, SessionRegistered } from '../../client/session/session-types.ts';
@@ -22,6 +24,8 @@ export interface PresenceListener {
 
 export interface PresenceOptions {
   readonly client: RollcallClient;
+  /** The client's clock. Default: the system clock. */
+  readonly clock?: Clock;
   readonly instance: InstanceInput;
   readonly ttlMs: number;
   /** How long the first registration may take until it counts as refused; undefined: however long it takes. */
@@ -53,6 +57,7 @@ const retryMs = 1_000;
 
 /** One instance in the registry, for as long as its process wants to be there. */
 export class Presence {
+  readonly #clock: Clock;
   readonly #client: RollcallClient;
   readonly #listener: PresenceListener;
   readonly #ttlMs: number;
@@ -60,7 +65,7 @@ export class Presence {
   #instance: InstanceInput;
   #session: Session | undefined;
   /** Runs from the first failure until a renewal was acknowledged. */
-  #lookTimer: NodeJS.Timeout | undefined;
+  #lookTimer: Timer | undefined;
   #away = false;
   /** The last failure: a stream that ends does not know yet why no other can be opened. */
   #latest: ClientError | undefined;
@@ -72,7 +77,8 @@ export class Presence {
   #updating = false;
   readonly #leaving = new AbortController();
 
-  constructor({ client, instance, ttlMs, joinTimeoutMs, listener }: PresenceOptions) {
+  constructor({ client, clock = new SystemClock(), instance, ttlMs, joinTimeoutMs, listener }: PresenceOptions) {
+    this.#clock = clock;
     this.#client = client;
     this.#instance = instance;
     this.#ttlMs = ttlMs;
@@ -161,7 +167,7 @@ export class Presence {
 
   #end(): undefined {
     this.#over = true;
-    clearTimeout(this.#lookTimer);
+    this.#lookTimer?.cancel();
     this.#leaving.abort();
   }
 
@@ -191,7 +197,7 @@ export class Presence {
           return undefined;
         }
         this.#trouble(error);
-        await sleep(error.retryAfterMs ?? retryMs, undefined, { signal: this.#leaving.signal }).catch(() => {});
+        await pause(this.#clock, Math.min(error.retryAfterMs ?? retryMs, timerMsMax), this.#leaving.signal);
       }
     }
     return undefined;
@@ -200,7 +206,7 @@ export class Presence {
   #trouble(error: ClientError): void {
     this.#latest = error;
     if (this.#lookTimer !== undefined || this.#over) return;
-    const sinceMs = performance.now();
+    const sinceMs = this.#clock.monotonicMs();
     const look = (): void => {
       if (this.#confirmedMs > sinceMs) {
         this.#back();
@@ -208,13 +214,13 @@ export class Presence {
       }
       if (!this.#away) this.#listener.onAway(this.#latest ?? error);
       this.#away = true;
-      this.#lookTimer = setTimeout(look, lookMs);
+      this.#lookTimer = this.#clock.setTimer(lookMs, look);
     };
-    this.#lookTimer = setTimeout(look, awayMs);
+    this.#lookTimer = this.#clock.setTimer(awayMs, look);
   }
 
   #back(): void {
-    clearTimeout(this.#lookTimer);
+    this.#lookTimer?.cancel();
     this.#lookTimer = undefined;
     if (this.#away && !this.#over) this.#listener.onBack();
     this.#away = false;
@@ -223,7 +229,9 @@ export class Presence {
   /** When the last acknowledged renewal was sent. */
   get #confirmedMs(): number {
     const remainingMs = this.#session?.remainingMs;
-    return remainingMs === undefined ? Number.NEGATIVE_INFINITY : performance.now() - (this.#ttlMs - remainingMs);
+    return remainingMs === undefined
+      ? Number.NEGATIVE_INFINITY
+      : this.#clock.monotonicMs() - (this.#ttlMs - remainingMs);
   }
 
   #lost(lost: LostInstance): void {

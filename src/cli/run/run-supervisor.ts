@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type Clock, timerMsMax } from '../../base/clock.ts';
+import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { LostInstance } from '../../client/session/session-types.ts';
@@ -7,7 +8,7 @@ import { watchersBehind, watcherText } from '../registry/acknowledgement.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
 import { ChildCommand } from './child-command.ts';
-import type { CliContext, PassedSignal } from '../context.ts';
+import { type CliContext, clockOf, type PassedSignal } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Change, RunConfig } from './run-config.ts';
 import { lostError, Presence, whyLost } from './run-presence.ts';
@@ -20,6 +21,7 @@ export class Supervisor {
   #plan: RunPlan;
   readonly #config: RunConfig | undefined;
   readonly #context: CliContext;
+  readonly #clock: Clock;
   readonly #client: RollcallClient;
   #presence: Presence;
   readonly #name: string;
@@ -51,6 +53,7 @@ export class Supervisor {
     this.#config = config;
     this.#plan = config === undefined ? plan : withVariables(plan, config.variables);
     this.#context = context;
+    this.#clock = clockOf(context);
     this.#client = client;
     this.#name = `${instance.service}/${instance.id}`;
     this.#presence = this.#newPresence(instance);
@@ -59,6 +62,7 @@ export class Supervisor {
   #newPresence(instance: InstanceInput): Presence {
     return new Presence({
       client: this.#client,
+      clock: this.#clock,
       instance,
       ttlMs: this.#plan.ttlMs,
       listener: {
@@ -219,12 +223,12 @@ export class Supervisor {
    */
   async #untilReady(isOver = (): boolean => this.#isEnding): Promise<Check | undefined> {
     const { readiness, checkTimeoutMs, startTimeoutMs = Number.POSITIVE_INFINITY } = this.#plan;
-    const startedMs = performance.now();
+    const startedMs = this.#clock.monotonicMs();
     let told = false;
     while (readiness.length > 0 && !isOver()) {
       const answers = await Promise.all(readiness.map((check) => this.#check(check, checkTimeoutMs)));
       if (answers.includes(undefined)) return readiness[answers.indexOf(undefined)];
-      const waitedMs = performance.now() - startedMs;
+      const waitedMs = this.#clock.monotonicMs() - startedMs;
       if (isOver()) return undefined;
       if (waitedMs >= startTimeoutMs) {
         const message = `${this.#commandName} is not ready after ${formatDuration(startTimeoutMs)}: ${answers[0]}`;
@@ -345,11 +349,11 @@ export class Supervisor {
     const signal = this.#ended.signal;
     if (revision === undefined || signal.aborted) return;
     const { namespace = '', service } = instance;
-    const awaited = { namespace, service, revision, timeoutMs: drainMs, signal };
+    const awaited = { namespace, service, revision, timeoutMs: drainMs, signal, clock: this.#clock };
     const [behind] = await Promise.all([
       // A member that does not answer may have been away for long: nobody waits for its watchers.
       watchersBehind(this.#client, awaited, ({ watchers }) => watchers.length === 0).catch(ignoreRefusal),
-      sleep(Math.min(runTimes.lingerMs, drainMs), undefined, { signal }).catch(() => {}),
+      pause(this.#clock, Math.min(runTimes.lingerMs, drainMs), signal),
     ]);
     const [first, ...others] = behind?.watchers ?? [];
     if (first === undefined || signal.aborted) return;
@@ -413,8 +417,7 @@ export class Supervisor {
   }
 
   async #pause(ms: number): Promise<void> {
-    // Rejects when the run ends, which the caller checks.
-    await sleep(Math.max(1, ms), undefined, { signal: this.#ending.signal }).catch(() => {});
+    await pause(this.#clock, Math.min(Math.max(1, ms), timerMsMax), this.#ending.signal);
   }
 
   #notice(text: string): void {
