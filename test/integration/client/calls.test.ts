@@ -3,9 +3,10 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
-import { ClientError } from '../../../src/client/client-error.ts';
+import type { ClientError } from '../../../src/client/client-error.ts';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { failureOf } from '../../kit/support/client/failure.ts';
 
 const members: FakeMember[] = [];
 const clients: RollcallClient[] = [];
@@ -26,15 +27,6 @@ afterEach(() => {
   for (const made of clients.splice(0)) made.close();
   for (const started of members.splice(0)) started.kill();
 });
-
-async function failureOf(promise: Promise<unknown>): Promise<ClientError> {
-  const error: unknown = await promise.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
-  if (error instanceof ClientError) return error;
-  throw new Error(`no ClientError: ${String(error)}`);
-}
 
 const header = { revision: 7, member: 'a', clusterId: 'c1' };
 const registered = v1.RegisterResponse.encode({ header, incarnation: 7, leaseId: 3, ttlMs: 10_000 });
@@ -121,26 +113,6 @@ describe('calls of a client', () => {
     full.close();
   });
 
-  it('leaves a member that does not answer', async () => {
-    const a = await member({ unary: () => 'hang' });
-    const b = await member({ unary: () => discovered });
-    const c = client([a.address, b.address], { attemptTimeoutMs: 500 });
-    expect((await c.discover({ service: 'web' })).known).toBe(true);
-    expect([a.seen.length, b.seen.length]).toEqual([1, 1]);
-  });
-
-  it('waits as long as a member asks', async () => {
-    const times: number[] = [];
-    const a = await member({
-      unary: (_, __, n) => {
-        times.push(performance.now());
-        return n === 0 ? { reason: 'OVERLOADED', retryAfterMs: 120 } : discovered;
-      },
-    });
-    await client([a.address]).discover({ service: 'web' });
-    expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(119);
-  });
-
   it.each(['NOT_SERVING', 'MEMBER_FENCED'] as const)(
     'does not wait for a member that asks for a pause with %s where there is another',
     async (reason) => {
@@ -191,53 +163,12 @@ describe('calls of a client', () => {
     expect(a.seen).toHaveLength(0);
   });
 
-  it('gives up at its deadline, with the last reason', async () => {
-    const a = await member({ unary: () => ({ reason: 'NO_LEADER', retryAfterMs: 2_000 }) });
-    const error = await failureOf(client([a.address], { callTimeoutMs: 4_000 }).register({ instance, lifetime }));
-    expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'NO_LEADER', retryable: true });
-    // The 10 s that a call has by default would allow four or five.
-    expect(a.seen).toHaveLength(2);
-  });
-
   it('gives up at once where a member asks for more time than there is, with nothing applied', async () => {
     const a = await member({ unary: () => ({ reason: 'NO_LEADER', retryAfterMs: 60_000 }) });
     const error = await failureOf(client([a.address]).register({ instance, lifetime }));
     expect(error).toMatchObject({ reason: 'NO_LEADER', retryAfterMs: 60_000, mayHaveApplied: false });
     expect(a.seen).toHaveLength(1);
   });
-
-  it('says of a write that was cut off that it may have been applied', async () => {
-    const a = await member({ unary: () => 'hang' });
-    const error = await failureOf(client([a.address], { callTimeoutMs: 60 }).register({ instance, lifetime }));
-    expect(error).toMatchObject({ code: 'DEADLINE_EXCEEDED', reason: 'TIMEOUT', mayHaveApplied: true });
-  });
-
-  it('does not begin an attempt at a write that would be cut off, where nobody has taken it', async () => {
-    const a = await member({ unary: (_, __, n) => (n < 1 ? { reason: 'NO_LEADER', afterMs: 700 } : 'hang') });
-    const dead = await deadAddress();
-    const c = client([a.address, dead], { callTimeoutMs: 1_500 });
-    const error = await failureOf(c.register({ instance, lifetime }));
-    expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'NO_LEADER', mayHaveApplied: false });
-    expect(a.seen).toHaveLength(1);
-  });
-
-  it.each(['OUTCOME_UNKNOWN', 'hang'] as const)(
-    'does not call a write certainly not applied behind an attempt that may have been: %s',
-    async (first) => {
-      const a = await member({
-        unary: (_, __, n) => {
-          if (n > 0) return { reason: 'NO_LEADER', retryAfterMs: 1 };
-          return first === 'hang' ? 'hang' : { reason: first, retryAfterMs: 1 };
-        },
-      });
-      // On a busy machine, a shorter attempt would end before the member has seen it.
-      const c = client([a.address, await deadAddress()], { callTimeoutMs: 2_500, attemptTimeoutMs: 1_000 });
-      const error = await failureOf(c.register({ instance, lifetime }));
-      expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'OUTCOME_UNKNOWN', mayHaveApplied: true });
-      expect(error.message).toContain(first === 'hang' ? `${a.address} did not answer` : 'OUTCOME_UNKNOWN');
-      expect(a.seen.length).toBeGreaterThan(1);
-    },
-  );
 
   it('says of a write whose answer cannot be read that it may have been applied', async () => {
     const garbage = { finish: () => Buffer.from('0aff', 'hex') };

@@ -8,7 +8,7 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
-import { endAll, member, snapshot, steps, take } from './watch-harness.ts';
+import { endAll, member, snapshot, steps, take } from '../../kit/support/client/watch-harness.ts';
 
 const ports: QuietPort[] = [];
 const clients: RollcallClient[] = [];
@@ -97,16 +97,5 @@ describe('a watch whose first member says nothing', () => {
     const watch = client([address, good.address]).watch();
     expect(steps(await take(watch, 1))).toEqual(['snapshot 0-5']);
     expect(performance.now() - startMs).toBeLessThan(clientLimits.watchSilenceMs / 2);
-  });
-
-  it('stays where it hears nothing because nothing changes', async () => {
-    const one = await member(({ progressIntervalMs = 0 }, send) => {
-      const kind = v1.WatchBatchKind.WATCH_BATCH_KIND_PROGRESS;
-      setTimeout(() => send({ kind, fromRevision: 5, toRevision: 6 }), progressIntervalMs ?? 0);
-    });
-    const other = await member(() => undefined);
-    const watch = client([one.address, other.address]).watch({ since: 5, progressIntervalMs: 4_000 });
-    expect(steps(await take(watch, 1))).toEqual(['progress 5-6']);
-    expect(other.streams).toBe(0);
   });
 });

@@ -6,7 +6,16 @@ import { clientLimits } from '../../../src/client/limits.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { clients, delta, endAll, gone, K, member, type Response, snapshot } from './watch-harness.ts';
+import {
+  clients,
+  delta,
+  endAll,
+  gone,
+  K,
+  member,
+  type Response,
+  snapshot,
+} from '../../kit/support/client/watch-harness.ts';
 import { v1 } from '../../kit/doubles/fake-member.ts';
 
 type Spec = rollcall.v1.InstanceSpec.$Properties;

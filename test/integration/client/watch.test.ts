@@ -1,13 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { WatchBatch } from '../../../src/client/types.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { deadAddress, until, v1 } from '../../kit/doubles/fake-member.ts';
-import type { Create, Response } from './watch-harness.ts';
+import { until, v1 } from '../../kit/doubles/fake-member.ts';
+import type { Create, Response } from '../../kit/support/client/watch-harness.ts';
 import {
   client,
-  clients,
   delta,
   endAll,
   gone,
@@ -19,7 +17,7 @@ import {
   snapshot,
   steps,
   take,
-} from './watch-harness.ts';
+} from '../../kit/support/client/watch-harness.ts';
 
 afterEach(endAll);
 
@@ -35,26 +33,6 @@ describe('a watch', () => {
     const [batch] = await take(watch, 1);
     expect(batch?.events[0]).toMatchObject({ kind: 'delete', key: { id: '1' }, cause: 'lease-expired' });
     expect([watch.revision, held(watch)]).toEqual([7, ['web/2', 'web/3']]);
-  });
-
-  it('puts the parts of a batch together before it delivers it', async () => {
-    let finish: () => void = () => undefined;
-    const a = await member((_, send) => {
-      send({ ...snapshot(5, '1'), more: true });
-      send({ ...snapshot(5, '2'), more: true });
-      finish = () => send(snapshot(5, '3'));
-    });
-    const watch = client(a.address).watch();
-    const first = take(watch, 1);
-    let delivered = false;
-    void first.then(() => {
-      delivered = true;
-    });
-    await until(() => a.streams === 1, 'the stream');
-    await new Promise((resolve) => setTimeout(resolve, 20));
-    expect(delivered).toBe(false);
-    finish();
-    expect((await first)[0]?.events).toHaveLength(3);
   });
 
   it('goes on behind the last whole batch on another member when its own is killed', async () => {
@@ -268,48 +246,6 @@ describe('a watch', () => {
     const watch = client(a.address, b.address).watch({ onInterrupted: ({ message }) => trouble.push(message) });
     expect(steps(await take(watch, 2))).toEqual(['snapshot 0-5', 'delta 5-9']);
     expect(trouble).toEqual([`${a.address} has not heard a leader for over 15000 ms`]);
-  });
-
-  it('does not run in circles between members that break each stream behind a batch', async () => {
-    const breaking = (create: Create, send: (response: Response) => void): void => {
-      const from = create.resumeRevision ?? 0;
-      send(from === 0 ? snapshot(1) : delta(from, from + 1, put('x', from + 1)));
-      send(delta(from + 9, from + 10));
-    };
-    const [a, b] = [await member(breaking), await member(breaking)];
-    const startMs = performance.now();
-    await take(client(a.address, b.address).watch(), 8);
-    expect(performance.now() - startMs).toBeGreaterThan(200);
-  });
-
-  it('tells what a member said, and not that another address refused, where no batch comes in time', async () => {
-    const refusal = { kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'NO_LEADER', errorMessage: 'none leads' };
-    const creates: Create[] = [];
-    const a = await member((_, send) => {
-      if (creates.length === 1) send(refusal);
-    }, creates);
-    const trouble: string[] = [];
-    const watch = client(a.address, await deadAddress()).watch({
-      firstBatchTimeoutMs: 1_000,
-      onInterrupted: ({ reason }) => trouble.push(reason),
-    });
-    await expect(watch.next()).rejects.toMatchObject({ reason: 'NO_LEADER', address: a.address });
-    expect(trouble).toEqual(['NO_LEADER', 'UNREACHABLE']);
-  });
-
-  it('fails where nothing comes in time, with the last trouble, and at once where nobody listens', async () => {
-    const silent = await member(() => undefined);
-    await expect(client(silent.address).watch({ firstBatchTimeoutMs: 30 }).next()).rejects.toMatchObject({
-      code: 'DEADLINE_EXCEEDED',
-      reason: 'TIMEOUT',
-    });
-    const dead = await deadAddress();
-    await expect(client(dead).watch({ firstBatchTimeoutMs: 100 }).next()).rejects.toMatchObject({
-      reason: 'UNREACHABLE',
-    });
-    const fast = new RollcallClient({ servers: [dead], failFast: true });
-    clients.push(fast);
-    await expect(fast.watch().next()).rejects.toMatchObject({ reason: 'UNREACHABLE' });
   });
 
   it('ends for its reader when it or the client is closed, and all share one stream until then', async () => {

@@ -1,5 +1,9 @@
+import { promisify } from 'node:util';
 import type { MethodDefinition, ServerDuplexStream, ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
+import type { Clock } from '../../../src/base/clock.ts';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import type { GrpcService } from '../../../src/grpc/grpc-service.ts';
 import type { Reason } from '../../../src/base/errors.ts';
 import { reasonCodes } from '../../../src/base/errors.ts';
 import type { MethodName } from '../../../src/client/connection/methods.ts';
@@ -44,23 +48,35 @@ export interface SeenCall {
   readonly request: Buffer;
 }
 
+type Service = Pick<GrpcService, 'definition' | 'implementation'>;
+
+interface Listener {
+  readonly address: string;
+  kill(): void;
+}
+
 /** The wire protocol of a member with scripted answers: what a client meets at its edge. */
 export class FakeMember {
   readonly seen: SeenCall[] = [];
   streams = 0;
-  readonly #server: Server;
+  readonly #listener: Listener;
   readonly #open = new Set<Stream>();
-  port = 0;
 
+  /** Listens on a real port. For tests of timing, use `VirtualNetwork.member`. */
   static async start(behaviour: Behaviour, port = 0): Promise<FakeMember> {
-    const member = new FakeMember(behaviour);
-    await member.#listen(port);
+    // With channelz off, forceShutdown of grpc-js leaves connections open.
+    const server = new Server();
+    const listener = { address: `127.0.0.1:${port}`, kill: () => server.forceShutdown() };
+    const member = new FakeMember(behaviour, new SystemClock(), ({ definition, implementation }) => {
+      server.addService(definition, implementation);
+      return listener;
+    });
+    const bound = await promisify(server.bindAsync.bind(server))(listener.address, ServerCredentials.createInsecure());
+    listener.address = `127.0.0.1:${bound}`;
     return member;
   }
 
-  private constructor(behaviour: Behaviour) {
-    // With channelz off, forceShutdown of grpc-js leaves connections open.
-    this.#server = new Server();
+  constructor(behaviour: Behaviour, clock: Clock, listen: (service: Service) => Listener) {
     const names = Object.keys(methods) as MethodName[];
     const definition = Object.fromEntries(names.map((name) => [name, methodDefinition(name)]));
     const implementation = Object.fromEntries(
@@ -82,16 +98,20 @@ export class FakeMember {
             if (answer === 'hang') return;
             if ('finish' in answer) callback(null, Buffer.from(answer.finish()));
             else if (answer.afterMs === undefined) callback(statusOf(answer));
-            else setTimeout(() => callback(statusOf(answer)), answer.afterMs);
+            else clock.setTimer(answer.afterMs, () => callback(statusOf(answer)));
           },
         ];
       }),
     );
-    this.#server.addService(definition, implementation);
+    this.#listener = listen({ definition, implementation });
   }
 
   get address(): string {
-    return `127.0.0.1:${this.port}`;
+    return this.#listener.address;
+  }
+
+  get port(): number {
+    return Number(this.address.split(':')[1]);
   }
 
   get openStreams(): number {
@@ -100,21 +120,11 @@ export class FakeMember {
 
   /** Ends at once, as a killed process does: its sockets close. */
   kill(): void {
-    this.#server.forceShutdown();
+    this.#listener.kill();
   }
 
   endStreams(refusal: Refusal): void {
     for (const stream of this.#open) stream.emit('error', statusOf(refusal));
-  }
-
-  #listen(port: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#server.bindAsync(`127.0.0.1:${port}`, ServerCredentials.createInsecure(), (error, bound) => {
-        this.port = bound;
-        if (error === null) resolve();
-        else reject(error);
-      });
-    });
   }
 
   #stream(stream: Stream, { admit }: Behaviour, behave: Behaviour['watch']): void {

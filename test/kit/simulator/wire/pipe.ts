@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../../../src/base/clock.ts';
-import type { WorldClock } from '../world/world-clock.ts';
+import type { World } from '../world/world-clock.ts';
 
 /** What the links between hosts are like now. */
 export interface Links {
-  readonly world: WorldClock;
+  readonly world: World;
   /** How long the next packet is under way, ms; asked once for each. */
   delayMs(from: string, to: string): number;
   /** True while nothing that is due gets through in this direction. */
@@ -79,11 +79,11 @@ export class Pipe {
  * read behind the timers that are due when the process goes on, and before what these ask for the next turn.
  */
 export class Inbox {
-  readonly #world: WorldClock;
+  readonly #world: World;
   readonly #clock: HostClock;
   #waiting: (() => void)[] = [];
 
-  constructor(world: WorldClock, clock: HostClock) {
+  constructor(world: World, clock: HostClock) {
     this.#world = world;
     this.#clock = clock;
   }

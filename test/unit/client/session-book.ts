@@ -90,10 +90,7 @@ export class SessionBook {
         }
       });
       stream.on('end', () => {
-        // A stream that is cancelled ends first, and is reset behind that.
-        setTimeout(() => {
-          if (!stream.cancelled && !left) this.#close(at);
-        }, 20);
+        if (!left) this.#close(at);
       });
     };
   }

@@ -36,7 +36,7 @@ async function run(seed: number): Promise<void> {
     const random = new SeededRandom(seed);
     let isOver = false;
     const script = troublesome(h, random, () => isOver);
-    const session: Session & { readonly told: Told } = h.session([await h.member(script), await h.member(script)]);
+    const session: Session & { readonly told: Told } = h.session([h.member(script), h.member(script)]);
     const calls: Promise<unknown>[] = [];
     const failures: unknown[] = [];
     const call = (promise: Promise<unknown>): void => {
@@ -48,7 +48,7 @@ async function run(seed: number): Promise<void> {
       if (kind === 0) call(session.deregister({ service: 'web', id }));
       else if (kind === 1) call(session.update(web(id, { version: String(i) })));
       else call(session.register(web(id, { version: String(i) })));
-      if (random.below('pause', 3) === 0) await h.until(() => random.below('go-on', 4) === 0, 'a moment');
+      if (random.below('pause', 3) === 0) await h.net.elapse(random.below('pause-ms', 30));
     }
     await h.settled(Promise.all(calls), 'all calls');
     isOver = true;
@@ -56,7 +56,7 @@ async function run(seed: number): Promise<void> {
     // Two more writes and a sign of life: what is on the way has arrived by then.
     await h.settled(session.register(web('last')), 'a registration');
     const { pings } = h.book;
-    await h.until(() => h.book.pings > pings + 1 && session.state === 'live', 'a quiet session', 20);
+    await h.until(() => h.book.pings > pings + 1 && session.state === 'live', 'a quiet session');
     await h.settled(session.register(web('last')), 'a registration');
     const truth = new Map(h.book.held(session.sessionId).map((key) => [key, h.book.instances.get(key)?.incarnation]));
     expect(session.size).toBe(truth.size);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { deadAddress, statusOf, until } from '../../kit/doubles/fake-member.ts';
+import { statusOf } from '../../kit/doubles/fake-member.ts';
 import type { BookStream, Script } from './session-book.ts';
 import { SessionHarness, web } from './session-harness.ts';
 
@@ -22,8 +22,8 @@ function cut({ stream }: BookStream): void {
 
 describe('a session whose stream breaks', () => {
   it('goes on over the next member, and nothing is lost or told as lost', async () => {
-    const a = await h.member();
-    const b = await h.member();
+    const a = h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     const { incarnation } = await h.settled(session.register(web('1')), 'the registration');
     const { sessionId } = session;
@@ -42,13 +42,13 @@ describe('a session whose stream breaks', () => {
     ['was not applied', false],
     ['was applied and not answered', true],
   ])('has a write that %s applied once, with its first result', async (_, isApplied) => {
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request)) return false;
       if (isApplied) at.carryOut(request);
       cut(at);
       return true;
     });
-    const b = await h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     const answer = await h.settled(session.register(web('1')), 'the registration');
     expect(h.book.instances.get('default/web/1')).toMatchObject({ incarnation: answer.incarnation });
@@ -61,7 +61,7 @@ describe('a session whose stream breaks', () => {
 
   it('is found again where the answer to its opening was lost', async () => {
     let lost = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (request.open === undefined || request.open === null || lost++ > 0) return false;
       at.carryOut(request);
       cut(at);
@@ -78,13 +78,13 @@ describe('a session whose stream breaks', () => {
   });
 
   it('asks for a new one where members have forgotten the request by which they would find it', async () => {
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (h.clock.monotonicMs() > 46_000) return false;
       cut(at);
       return request.open !== undefined;
     });
     const session = h.session([a]);
-    await h.until(() => session.state === 'live', 'the session', 100);
+    await h.until(() => session.state === 'live', 'the session');
     const ids = h.book.opens.map(({ requestId }) => requestId);
     expect(new Set(ids).size).toBe(2);
     expect(ids.at(-1)).not.toBe(ids[0]);
@@ -92,8 +92,8 @@ describe('a session whose stream breaks', () => {
 
   it('leaves a member that says nothing for a third of the time to live', async () => {
     let silent = false;
-    const a = await h.member(() => silent);
-    const b = await h.member();
+    const a = h.member(() => silent);
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     silent = true;
@@ -109,10 +109,10 @@ describe('a session whose stream breaks', () => {
   });
 
   it('leaves a member that does not answer the opening', async () => {
-    const a = await h.member(() => true);
-    const b = await h.member();
+    const a = h.member(() => true);
+    const b = h.member();
     const session = h.session([a, b], { ttlMs: 30_000 });
-    await h.until(() => session.state === 'live', 'the session', 20);
+    await h.until(() => session.state === 'live', 'the session');
     expect(session.told.trouble[0]?.message).toMatch(/did not answer within 30\d\d ms/);
     expect(h.clock.monotonicMs()).toBeLessThan(4_000);
   });
@@ -123,16 +123,16 @@ describe('a session whose stream breaks', () => {
       times.push(h.clock.monotonicMs());
       return true;
     };
-    h.session([await h.member(deaf), await h.member(deaf)]);
-    await h.until(() => times.length === 5, 'five openings', 20);
+    h.session([h.member(deaf), h.member(deaf)]);
+    await h.until(() => times.length === 5, 'five openings');
     const waits = times.slice(1).map((ms, i) => ms - (times[i] ?? 0));
     for (const [i, waitedMs] of waits.entries()) expect(waitedMs).toBeGreaterThanOrEqual(1_000 * 2 ** i);
     expect(waits[3]).toBeLessThan(10_000);
   });
 
   it('goes on at once where its member is stopping, whatever pause that one asks for', async () => {
-    const a = await h.member();
-    const b = await h.member();
+    const a = h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     const startMs = h.clock.monotonicMs();
@@ -146,7 +146,7 @@ describe('a session whose stream breaks', () => {
   });
 
   it('goes on over another member than its neighbours: none gets all sessions of the one that is lost', async () => {
-    const members = [await h.member(), await h.member(), await h.member()] as const;
+    const members = [h.member(), h.member(), h.member()] as const;
     const client = h.client(
       members.map(({ address }) => address),
       { spread: true },
@@ -169,7 +169,7 @@ describe('a session whose stream breaks', () => {
       cut(at);
       return true;
     };
-    const members = [await h.member(refuse), await h.member(refuse), await h.member(refuse)];
+    const members = [h.member(refuse), h.member(refuse), h.member(refuse)];
     h.session(members);
     await h.until(() => times.length >= 15, 'five rounds');
     expect(members.map(({ streams }) => streams).every((streams) => streams >= 4)).toBe(true);
@@ -184,8 +184,8 @@ describe('a session whose stream breaks', () => {
       at.send({ pong: { pingId: ping.pingId ?? 0, renewed: false } });
       return true;
     };
-    const a = await h.member(leaderless);
-    const b = await h.member();
+    const a = h.member(leaderless);
+    const b = h.member();
     const moving = h.session([a, b]);
     await h.until(() => b.streams === 1, 'the other member is asked');
     expect(moving.told.trouble.map(({ reason }) => reason)).toEqual(['NO_LEADER']);
@@ -208,11 +208,11 @@ describe('a session whose stream breaks', () => {
     ['sends what is no message', (at) => void at.stream.write(Buffer.from('ff', 'hex'))],
     ['ends the stream', (at) => void at.stream.end()],
   ])('leaves a member that %s', async (_, misbehave) => {
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (isWrite(request)) misbehave(at);
       return isWrite(request);
     });
-    const b = await h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     expect(session.told.trouble).toHaveLength(1);
@@ -226,12 +226,12 @@ describe('a session whose stream breaks', () => {
     ['no session', { opened: { sessionId: 0, ttlMs: 10_000 } }],
     ['writes that were never sent', { opened: { sessionId: 101, ttlMs: 10_000, lastSequence: 5 } }],
   ])('leaves a member that answers the opening with %s', async (_, answer) => {
-    const a = await h.member();
-    const b = await h.member((_request, at) => {
+    const a = h.member();
+    const b = h.member((_request, at) => {
       at.send(answer);
       return true;
     });
-    const c = await h.member();
+    const c = h.member();
     const session = h.session([a, b, c]);
     await h.settled(session.register(web('1')), 'the registration');
     expect(session.sessionId).toBe(101);
@@ -241,11 +241,11 @@ describe('a session whose stream breaks', () => {
   });
 
   it('fails fast where it is to, and where the members refuse the opening itself', async () => {
-    const dead = [await deadAddress(), await deadAddress()];
+    const dead = [h.net.newAddress(), h.net.newAddress()];
     const fast = h.open(h.client(dead, { failFast: true }));
     expect(await h.failureOf(fast.register(web('1')))).toMatchObject({ reason: 'UNREACHABLE', mayHaveApplied: false });
     expect(fast.told.ended.map((error) => error?.reason)).toEqual(['UNREACHABLE']);
-    const old = await h.member((_, at) => {
+    const old = h.member((_, at) => {
       at.fail('UNKNOWN_METHOD');
       return true;
     });
@@ -262,7 +262,7 @@ describe('a session whose stream breaks', () => {
 
 describe('a session that has ended while it was cut off', () => {
   it('is followed by a new one that has everything back, over its own incarnations alone', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     await h.settled(session.update(web('2', { weight: 9 })), 'the update');
@@ -287,7 +287,7 @@ describe('a session that has ended while it was cut off', () => {
   });
 
   it('does not take back what another process has registered meanwhile, nor later, but by register', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     h.book.take('default/web/1', 'another');
     const other = h.book.instances.get('default/web/1')?.incarnation;
@@ -303,7 +303,7 @@ describe('a session that has ended while it was cut off', () => {
   });
 
   it('ends where it is not to be restored', async () => {
-    const session = h.session([await h.member()], { restore: false });
+    const session = h.session([h.member()], { restore: false });
     await h.settled(session.register(web('1')), 'the registration');
     h.book.expire(session.sessionId);
     await h.until(() => session.state === 'ended', 'the end');
@@ -314,7 +314,7 @@ describe('a session that has ended while it was cut off', () => {
 
   it('repeats an explicit start whose outcome nobody knows only over nothing', async () => {
     let held = true;
-    const a = await h.member((request) => held && isWrite(request));
+    const a = h.member((request) => held && isWrite(request));
     const session = h.session([a]);
     const calls = ['1', '2'].map((id) => session.register(web(id)));
     const refused = h.failureOf(calls[1] ?? Promise.resolve());
@@ -334,7 +334,7 @@ describe('a session that has ended while it was cut off', () => {
 
   it('lets what the caller asked meanwhile decide about an instance', async () => {
     let open = true;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (open || request.open === undefined || request.open === null) return false;
       at.fail('NO_LEADER');
       return true;
@@ -363,7 +363,7 @@ describe('a session that has ended while it was cut off', () => {
 
   it('is restored again where the new session ends before everything is back', async () => {
     let drop = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request) || drop === 0) return false;
       drop -= 1;
       at.carryOut(request);
@@ -384,7 +384,7 @@ describe('a session that has ended while it was cut off', () => {
 
 describe('a process that was stopped for longer than the time to live', () => {
   it('does not know whether it is registered, asks, and goes on with the session that still lives', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
     const { sessionId } = session;
@@ -397,7 +397,7 @@ describe('a process that was stopped for longer than the time to live', () => {
   });
 
   it('registers nothing blindly: it learns first that the session has ended, and who has its ids', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     h.clock.jump(60_000);
@@ -413,24 +413,24 @@ describe('a process that was stopped for longer than the time to live', () => {
   it('hears the answer that lies in its socket before it gives the member up', async () => {
     const withheld: (() => void)[] = [];
     let withholds = false;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!withholds || request.ping === undefined || request.ping === null) return false;
       withheld.push(() => at.send(...at.carryOut(request)));
       return true;
     });
-    const b = await h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     withholds = true;
     await h.until(() => withheld.length > 0, 'a ping');
     h.clock.holdTurns();
     h.clock.jump(1_200);
-    h.clock.advance(1_200);
+    await h.net.elapse(1_200);
     expect(h.clock.heldTurns).toBe(1);
     const before = session.remainingMs ?? 0;
     withholds = false;
     for (const answer of withheld) answer();
-    await until(() => (session.remainingMs ?? 0) > before, 'the answer');
+    await h.until(() => (session.remainingMs ?? 0) > before, 'the answer');
     h.clock.releaseTurns();
     await h.until(() => (session.remainingMs ?? 0) > 2_000, 'the session goes on');
     expect([b.streams, session.told.trouble]).toEqual([0, []]);

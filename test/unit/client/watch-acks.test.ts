@@ -1,14 +1,25 @@
-import { afterEach, describe, expect, it } from 'vitest';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { client, delta, endAll, K, member, put, snapshot, take } from './watch-harness.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import type { FakeMember } from '../../kit/doubles/fake-member.ts';
+import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
+import { delta, K, put, snapshot, take, watches } from '../../kit/support/client/watch-harness.ts';
 
-afterEach(endAll);
+let net: VirtualNetwork;
+
+beforeEach(() => {
+  net = new VirtualNetwork();
+});
+
+afterEach(() => net.stop());
+
+const member = (...script: Parameters<typeof watches>): FakeMember => net.member(watches(...script));
+const client = (...servers: readonly string[]): RollcallClient => net.client(servers);
 
 describe('acknowledgements of a watch', () => {
   it('say what the reader has come back from, not what is in its hands, at most every 100 ms', async () => {
     const acks: [number, number][] = [];
     let go: () => void = () => undefined;
-    const a = await member(
+    const a = member(
       (_, send) => {
         send(snapshot(5, '1'));
         send(delta(5, 6, put('2', 6)));
@@ -21,14 +32,14 @@ describe('acknowledgements of a watch', () => {
     );
     const watch = client(a.address).watch();
     await take(watch, 2);
-    await until(() => acks.length > 0, 'the first');
+    await net.until(() => acks.length > 0, 'the first');
     expect(acks).toEqual([[1, 5]]);
-    const startMs = performance.now();
+    const startMs = net.clock.monotonicMs();
     go();
     await take(watch, 23);
     const next = watch.next();
-    await until(() => acks.at(-1)?.[1] === 29, 'the last');
-    const allowed = 2 + Math.ceil((performance.now() - startMs) / 100);
+    await net.until(() => acks.at(-1)?.[1] === 29, 'the last');
+    const allowed = 2 + Math.ceil((net.clock.monotonicMs() - startMs) / 100);
     expect(acks.length).toBeLessThanOrEqual(allowed);
     const revisions = acks.map(([, revision]) => revision);
     expect(revisions).toEqual([...revisions].sort((one, other) => one - other));
@@ -38,7 +49,7 @@ describe('acknowledgements of a watch', () => {
 
   it('follow progress that the reader is not told, once it waits', async () => {
     const acks: [number, number][] = [];
-    const a = await member(
+    const a = member(
       (_, send) => {
         send(snapshot(5));
         send({ kind: K.WATCH_BATCH_KIND_PROGRESS, fromRevision: 5, toRevision: 8 });
@@ -49,7 +60,7 @@ describe('acknowledgements of a watch', () => {
     const watch = client(a.address).watch();
     await take(watch, 1);
     void watch.next();
-    await until(() => acks.length > 0 && acks.at(-1)?.[1] !== 5, 'the acknowledgement');
+    await net.until(() => acks.length > 0 && acks.at(-1)?.[1] !== 5, 'the acknowledgement');
     expect(acks.at(-1)).toEqual([1, 8]);
   });
 
@@ -57,8 +68,8 @@ describe('acknowledgements of a watch', () => {
     const first: [number, number][] = [];
     const second: [number, number][] = [];
     let more: () => void = () => undefined;
-    const a = await member((_, send) => send(snapshot(5, '1')), [], first);
-    const b = await member(
+    const a = member((_, send) => send(snapshot(5, '1')), [], first);
+    const b = member(
       ({ resumeRevision = 0 }, send) => {
         more = () => send(delta(resumeRevision ?? 0, 9, put('2', 9)));
       },
@@ -69,22 +80,22 @@ describe('acknowledgements of a watch', () => {
     const watch = c.watch();
     await take(watch, 1);
     const next = watch.next();
-    await until(() => first.length === 1, 'the acknowledgement');
+    await net.until(() => first.length === 1, 'the acknowledgement');
     a.kill();
-    await until(() => b.streams === 1, 'the other member');
-    await new Promise((resolve) => setTimeout(resolve, 150));
+    await net.until(() => b.streams === 1, 'the other member');
+    await net.elapse(150);
     expect(second).toEqual([]);
     more();
     await next;
     void watch.next();
-    await until(() => second.length === 1, 'the acknowledgement');
+    await net.until(() => second.length === 1, 'the acknowledgement');
     // Ids are never used again.
     expect(second).toEqual([[2, 9]]);
   });
 
   it('are not said where they are not wanted, nor for a watch that ends with its snapshot', async () => {
     const acks: [number, number][] = [];
-    const a = await member(
+    const a = member(
       (_, send) => {
         send(snapshot(5, '1'));
         send(delta(5, 6, put('2', 6)));
@@ -96,7 +107,7 @@ describe('acknowledgements of a watch', () => {
     await take(c.watch({ once: true }), 2);
     await take(c.watch({ acks: false }), 2);
     await take(c.watch(), 2);
-    await until(() => acks.length === 1, 'the acknowledgement of the last');
+    await net.until(() => acks.length === 1, 'the acknowledgement of the last');
     expect(acks).toEqual([[3, 5]]);
   });
 });

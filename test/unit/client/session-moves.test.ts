@@ -31,8 +31,8 @@ async function registered(session: Session, id: string): Promise<void> {
 describe('a session whose member is about to stop', () => {
   it('opens its next stream beside the present one, and writes all the while', async () => {
     let held: (() => void) | undefined;
-    const a = await h.member();
-    const b = await h.member((request, at) => {
+    const a = h.member();
+    const b = h.member((request, at) => {
       if (!isOpen(request) || held !== undefined) return false;
       held = () => at.send(...at.carryOut(request));
       return true;
@@ -52,9 +52,9 @@ describe('a session whose member is about to stop', () => {
   });
 
   it('asks the others in turn where one is not there', async () => {
-    const a = await h.member();
-    const b = await h.member();
-    const c = await h.member();
+    const a = h.member();
+    const b = h.member();
+    const c = h.member();
     const session = h.session([a, b, c]);
     await registered(session, '1');
     b.kill();
@@ -64,9 +64,9 @@ describe('a session whose member is about to stop', () => {
   });
 
   it('waits 300 ms for one that is silent, while there is a third', async () => {
-    const a = await h.member();
-    const b = await h.member((request) => isOpen(request));
-    const c = await h.member();
+    const a = h.member();
+    const b = h.member((request) => isOpen(request));
+    const c = h.member();
     const session = h.session([a, b, c]);
     await registered(session, '1');
     sendAway();
@@ -79,14 +79,14 @@ describe('a session whose member is about to stop', () => {
 
   it('has a write applied once that was under way when it went', async () => {
     let swallowed = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request) || swallowed > 0) return false;
       swallowed += 1;
       at.carryOut(request);
       at.send({ going: {} });
       return true;
     });
-    const b = await h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     const answer = await h.settled(session.register(web('1')), 'the registration');
     expect([answer.replaced, h.book.revision, b.openStreams]).toEqual([false, answer.incarnation, 1]);
@@ -94,8 +94,8 @@ describe('a session whose member is about to stop', () => {
 
   it('is not lost where the next member has it already, and has not said so', async () => {
     let silent = true;
-    const a = await h.member();
-    const b = await h.member((request, at) => {
+    const a = h.member();
+    const b = h.member((request, at) => {
       if (!silent || !isOpen(request)) return false;
       at.carryOut(request);
       return true;
@@ -113,8 +113,8 @@ describe('a session whose member is about to stop', () => {
   });
 
   it('is ended where it was closed on the way', async () => {
-    const a = await h.member();
-    const b = await h.member((request) => isOpen(request));
+    const a = h.member();
+    const b = h.member((request) => isOpen(request));
     const session = h.session([a, b]);
     await registered(session, '1');
     sendAway();
@@ -129,19 +129,18 @@ describe('a session that had to leave its first member', () => {
   async function driven(a: FakeMember, others: readonly FakeMember[], script?: Script) {
     const session = h.session([a, ...others]);
     await registered(session, '1');
-    const startMs = h.clock.monotonicMs();
-    await h.until(() => h.clock.monotonicMs() > startMs + 5_000, 'five seconds', 20);
+    await h.net.elapse(5_000);
     a.kill();
     await registered(session, '2');
     const leftMs = h.clock.monotonicMs();
-    const again = await h.member(script, a.port);
+    const again = h.member(script, a.address);
     return { session, again, leftMs };
   }
 
   it('comes back after 5 to 10 s, without a break', async () => {
-    const b = await h.member();
-    const { session, again, leftMs } = await driven(await h.member(), [b]);
-    await h.until(() => again.openStreams === 1 && b.openStreams === 0, 'the session is back', 20);
+    const b = h.member();
+    const { session, again, leftMs } = await driven(h.member(), [b]);
+    await h.until(() => again.openStreams === 1 && b.openStreams === 0, 'the session is back');
     const awayMs = h.clock.monotonicMs() - leftMs;
     expect([awayMs > 4_900, awayMs < 11_000]).toEqual([true, true]);
     await registered(session, '3');
@@ -150,14 +149,14 @@ describe('a session that had to leave its first member', () => {
 
   it('stays where that one does not take it, and tries again later each time', async () => {
     const tries: number[] = [];
-    const b = await h.member();
-    const { session } = await driven(await h.member(), [b], (request, at) => {
+    const b = h.member();
+    const { session } = await driven(h.member(), [b], (request, at) => {
       if (!isOpen(request)) return false;
       tries.push(h.clock.monotonicMs());
       at.fail('OVERLOADED');
       return true;
     });
-    await h.until(() => tries.length === 4, 'four tries', 50);
+    await h.until(() => tries.length === 4, 'four tries');
     const gaps = tries.slice(1).map((ms, i) => ms - (tries[i] ?? 0));
     for (const [i, gap] of gaps.entries()) expect(gap).toBeGreaterThanOrEqual(10_000 * 2 ** i);
     await registered(session, '3');
@@ -167,24 +166,20 @@ describe('a session that had to leave its first member', () => {
 
 describe('many sessions that come back to a silent member', () => {
   it('try it sixteen at a time, and hold up no session that has none', async () => {
-    const b = await h.member();
-    const a = await h.member();
+    const b = h.member();
+    const a = h.member();
     const client = h.client([a.address, b.address]);
     const sessions = Array.from({ length: 60 }, () => h.open(client, { ttlMs: 9_000 }));
     await h.until(() => sessions.every(({ state }) => state === 'live'), 'all sessions');
     a.kill();
     await h.until(() => b.openStreams === 60, 'all are with the other member');
-    const again = await h.member((request) => isOpen(request), a.port);
+    const again = h.member((request) => isOpen(request), a.address);
     let most = 0;
     const lookMs = h.clock.monotonicMs() + 14_000;
-    await h.until(
-      () => {
-        most = Math.max(most, again.openStreams);
-        return h.clock.monotonicMs() > lookMs;
-      },
-      'fourteen seconds',
-      20,
-    );
+    await h.until(() => {
+      most = Math.max(most, again.openStreams);
+      return h.clock.monotonicMs() > lookMs;
+    }, 'fourteen seconds');
     expect(most).toBeGreaterThan(clientLimits.sessionHomecomingsMax / 2);
     expect(most).toBeLessThanOrEqual(clientLimits.sessionHomecomingsMax);
   });
@@ -192,8 +187,8 @@ describe('many sessions that come back to a silent member', () => {
 
 describe('a write that a member does not answer', () => {
   it('goes to another member after 3 s, though this one answers signs of life', async () => {
-    const a = await h.member(isWrite);
-    const b = await h.member();
+    const a = h.member(isWrite);
+    const b = h.member();
     const session = h.session([a, b], { ttlMs: 30_000 });
     await h.until(() => session.state === 'live', 'the session');
     const sinceMs = h.clock.monotonicMs();
@@ -210,7 +205,7 @@ describe('a write that a member does not answer', () => {
       sentMs.push(h.clock.monotonicMs());
       return true;
     };
-    const session = h.session([await h.member(late), await h.member(late)], { ttlMs: 60_000 });
+    const session = h.session([h.member(late), h.member(late)], { ttlMs: 60_000 });
     await h.settled(session.register(web('1')), 'the registration');
     const [first = 0, second = 0, third = 0] = sentMs;
     expect([second - first >= 3_000, third - second >= 6_000]).toEqual([true, true]);
@@ -218,7 +213,7 @@ describe('a write that a member does not answer', () => {
 
   it('waits for the only member there is', async () => {
     let swallowed: (() => void) | undefined;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request)) return false;
       swallowed = () => at.send(...at.carryOut(request));
       return true;
@@ -226,8 +221,7 @@ describe('a write that a member does not answer', () => {
     const session = h.session([a], { ttlMs: 30_000 });
     const registration = session.register(web('1'));
     await h.until(() => swallowed !== undefined, 'the write');
-    const startMs = h.clock.monotonicMs();
-    await h.until(() => h.clock.monotonicMs() > startMs + 8_000, 'eight seconds', 50);
+    await h.net.elapse(8_000);
     swallowed?.();
     await h.settled(registration, 'the registration');
     expect(session.told.trouble).toEqual([]);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { until, v1 } from '../../kit/doubles/fake-member.ts';
+import { v1 } from '../../kit/doubles/fake-member.ts';
 import { SessionHarness, web } from './session-harness.ts';
 
 let h: SessionHarness;
@@ -12,7 +12,7 @@ afterEach(() => h.stop());
 
 describe('a session', () => {
   it('registers, changes and removes instances over one stream, and says what it holds', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     expect([session.state, session.sessionId, session.remainingMs]).toEqual(['connecting', 0, undefined]);
     const first = await h.settled(session.register(web('1')), 'the registration');
@@ -35,7 +35,7 @@ describe('a session', () => {
   });
 
   it('gives an endpoint without a name the one that members choose', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     const endpoints = [{ address: '127.0.0.1', port: 80 }];
     await h.settled(session.register({ service: 'web', id: '1', endpoints }), 'the registration');
     const spec = h.book.instances.get('default/web/1')?.spec;
@@ -45,7 +45,7 @@ describe('a session', () => {
   });
 
   it('rejects what is refused with the reason of the member', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     expect(await h.failureOf(session.update(web('1')))).toMatchObject({
       reason: 'UNKNOWN_INSTANCE',
       code: 'NOT_FOUND',
@@ -58,7 +58,7 @@ describe('a session', () => {
   });
 
   it('sends calls of one turn in one write, those of one instance in writes of their own, in order', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     const calls = [
       session.register(web('1')),
       session.update(web('1', { weight: 2 })),
@@ -79,14 +79,14 @@ describe('a session', () => {
   it('sends one write after the other, each of at most 1,000 operations and 900 KiB', async () => {
     let unanswered = 0;
     let most = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (request.write === undefined || request.write === null) return false;
       most = Math.max(most, ++unanswered);
       const answers = at.carryOut(request);
-      setTimeout(() => {
+      h.net.clock.setTimer(5, () => {
         unanswered -= 1;
         at.send(...answers);
-      }, 5);
+      });
       return true;
     });
     const session = h.session([a]);
@@ -103,7 +103,7 @@ describe('a session', () => {
   });
 
   it('gives a sign of life within every third of the time to live, and counts from its sending', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     await h.until(() => session.state === 'live', 'the session');
     for (let seen = h.book.pings; seen < 4; seen = h.book.pings) {
       const sinceMs = h.clock.monotonicMs();
@@ -132,7 +132,7 @@ describe('a session', () => {
   });
 
   it('rejects a call that is not answered in time, and says whether it may have applied', async () => {
-    const a = await h.member((request) => request.write !== undefined && request.write !== null);
+    const a = h.member((request) => request.write !== undefined && request.write !== null);
     const session = h.session([a]);
     const sent = h.failureOf(session.register(web('1'), { timeoutMs: 300 }));
     await h.until(() => h.book.writes.length === 1, 'the write');
@@ -142,7 +142,7 @@ describe('a session', () => {
   });
 
   it('drops the operation that a member cannot read, and carries the others out', async () => {
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       const bad = (request.write?.operations ?? []).findIndex(({ register }) => register?.instance?.version === 'bad');
       if (bad === -1) return false;
       at.fail('INVALID_FIELD', `write.operations[${bad}].register.instance.version`);
@@ -165,16 +165,16 @@ describe('a session', () => {
   });
 
   it('says that it leaves before it closes a stream, so that nobody takes that for its end', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
     session.abandon();
-    await until(() => h.book.left === 1, 'the member to hear that the stream is left');
+    await h.until(() => h.book.left === 1, 'the member to hear that the stream is left');
     expect(h.book.held(h.book.instances.get('default/web/1')?.sessionId ?? 0)).toEqual(['default/web/1']);
   });
 
   it('finds the operation at fault one by one where the member does not name it', async () => {
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       const operations = request.write?.operations ?? [];
       if (!operations.some(({ register }) => register?.instance?.version === 'bad')) return false;
       at.fail('MALFORMED_MESSAGE');
@@ -191,7 +191,7 @@ describe('a session', () => {
 
 describe('the end of a session', () => {
   it('carries out what was asked, deregisters everything and waits for it on close', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     await h.settled(session.register(web('1')), 'the registration');
     const { sessionId } = session;
     const calls = [session.register(web('2')), session.deregister({ service: 'web', id: '1' }, { reason: 'bye' })];
@@ -207,7 +207,7 @@ describe('the end of a session', () => {
   });
 
   it('ends at once where no session was opened yet', async () => {
-    const session = h.session([await h.member(() => true)]);
+    const session = h.session([h.member(() => true)]);
     const call = h.failureOf(session.register(web('1')));
     await session.close();
     expect(await call).toMatchObject({ reason: 'CLOSED', mayHaveApplied: false });
@@ -215,8 +215,8 @@ describe('the end of a session', () => {
   });
 
   it('closes over the next member where its own breaks or falls silent behind the half-close', async () => {
-    const a = await h.member();
-    const b = await h.member();
+    const a = h.member();
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     // The half-close finds nobody.
@@ -227,7 +227,7 @@ describe('the end of a session', () => {
   });
 
   it('is over where the session had ended before', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
     h.book.expire(session.sessionId);
@@ -236,7 +236,7 @@ describe('the end of a session', () => {
   });
 
   it('is given up at its deadline', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
     a.kill();
@@ -247,20 +247,20 @@ describe('the end of a session', () => {
   });
 
   it('deregisters nothing when it is abandoned, nor when the client is closed', async () => {
-    const a = await h.member();
+    const a = h.member();
     const client = h.client([a.address]);
     const left = h.open(client);
     const cut = h.open(client);
     await h.settled(Promise.all([left.register(web('1')), cut.register(web('2'))]), 'the registrations');
     left.abandon();
-    await until(() => a.openStreams === 1, 'the stream ends');
+    await h.until(() => a.openStreams === 1, 'the stream ends');
     expect([left.state, left.told.ended]).toEqual(['ended', [undefined]]);
     const pending = cut.register(web('3'));
     client.close();
     expect(await h.failureOf(pending)).toMatchObject({ reason: 'CLOSED' });
-    await until(() => a.openStreams === 0, 'all streams end');
+    await h.until(() => a.openStreams === 0, 'all streams end');
     // Longer than a half-close takes to be carried out.
-    await new Promise((resolve) => setTimeout(resolve, 60));
+    await h.net.elapse(60);
     expect([h.book.closed, [...h.book.instances.keys()].sort()]).toEqual([[], ['default/web/1', 'default/web/2']]);
     expect(() => client.openSession()).toThrow(/closed/);
     expect(h.clock.timers).toBe(0);
@@ -269,14 +269,14 @@ describe('the end of a session', () => {
 
 describe('many sessions', () => {
   it('live for 10 s each unless something else is said', async () => {
-    const a = await h.member();
+    const a = h.member();
     h.client([a.address]).openSession();
     await h.until(() => h.book.opens.length === 1, 'the opening');
     expect(h.book.opens[0]).toMatchObject({ ttlMs: 10_000, sessionId: 0, attachment: 0 });
   });
 
   it('go over as many connections as they need, which end with them', async () => {
-    const a = await h.member();
+    const a = h.member();
     const client = h.client([a.address]);
     const sessions = Array.from({ length: 250 }, () => h.open(client));
     await h.settled(Promise.all(sessions.map((session, i) => session.register(web(String(i))))), 'all registrations');
@@ -286,28 +286,28 @@ describe('many sessions', () => {
     ]);
     await h.settled(Promise.all(sessions.map((session) => session.close())), 'the ends');
     expect(h.book.instances.size).toBe(0);
-    await until(() => a.openStreams === 0, 'all streams end');
+    await h.until(() => a.openStreams === 0, 'all streams end');
   });
 
   it('open 256 at a time, and the next as soon as one is answered or gives up', async () => {
     const held: (() => void)[] = [];
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (request.open === undefined || request.open === null || held.length > 300) return false;
       held.push(() => at.send(...at.carryOut(request)));
       return true;
     });
     const client = h.client([a.address]);
     const sessions = Array.from({ length: 300 }, () => h.open(client, { ttlMs: 30_000 }));
-    await until(() => held.length === 256, 'the first');
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await h.until(() => held.length === 256, 'the first');
+    await h.net.elapse(50);
     expect(held).toHaveLength(256);
     for (const answer of held.slice(0, 20)) answer();
     for (const session of sessions.slice(20, 30)) session.abandon();
-    await until(() => held.length === 286, 'the next');
+    await h.until(() => held.length === 286, 'the next');
     for (const answer of held.slice(30)) answer();
-    await until(() => held.length === 300, 'the last');
+    await h.until(() => held.length === 300, 'the last');
     for (const answer of held.slice(286)) answer();
-    await until(() => sessions.filter(({ state }) => state === 'live').length === 290, 'all that were not abandoned');
+    await h.until(() => sessions.filter(({ state }) => state === 'live').length === 290, 'all that were not abandoned');
   });
 
   it('are refused above 10,000', () => {

@@ -15,7 +15,7 @@ const isWrite: (request: Parameters<Script>[0]) => boolean = ({ write }) => writ
 
 describe('what a session has lost', () => {
   it('is told once, with who has it, and never taken back', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
     const notice = h.book.take('default/web/1', 'another');
@@ -31,7 +31,7 @@ describe('what a session has lost', () => {
   });
 
   it('is asked for where a notice does not say which incarnation it means', async () => {
-    const session = h.session([await h.member()]);
+    const session = h.session([h.member()]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     h.book.streams[0]?.send(h.book.take('default/web/1', 'nobody'));
     await h.until(() => session.told.lost.length > 0, 'the loss');
@@ -52,7 +52,7 @@ describe('what a session has lost', () => {
     ['is older than the registration', 'nobody', false],
   ] as const)('is told right where the notice %s (taken by %s)', async (_, by, isLater) => {
     let seen = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request) || seen++ !== 1) return false;
       // The second registration: something happened to the id right before or right behind it.
       const before = isLater ? undefined : h.book.take('default/web/1', by);
@@ -71,7 +71,7 @@ describe('what a session has lost', () => {
   });
 
   it('is found out by asking for each instance where more was lost than can be told', async () => {
-    const a = await h.member();
+    const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all(['1', '2', '3'].map((id) => session.register(web(id)))), 'the registrations');
     h.book.take('default/web/1', 'nobody');
@@ -88,7 +88,7 @@ describe('what a session has lost', () => {
 
   it('is found out for the instance of a write whose answer came with the next stream', async () => {
     let seen = 0;
-    const a = await h.member((request, at) => {
+    const a = h.member((request, at) => {
       if (!isWrite(request) || seen++ !== 1) return false;
       // The write took effect, and another process took the instance before the answer arrived.
       at.carryOut(request);
@@ -111,7 +111,7 @@ describe('what a session has lost', () => {
 
 describe('a session that is taken', () => {
   it('ends where another process goes on with it on the present stream', async () => {
-    const session = h.session([await h.member(), await h.member()]);
+    const session = h.session([h.member(), h.member()]);
     await h.settled(session.register(web('1')), 'the registration');
     const pending = session.register(web('2'));
     h.book.streams[0]?.fail('SESSION_TAKEN');
@@ -123,8 +123,8 @@ describe('a session that is taken', () => {
 
   it('goes on where only the stream that it has left itself is', async () => {
     let silent = false;
-    const a = await h.member(() => silent);
-    const b = await h.member();
+    const a = h.member(() => silent);
+    const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
     silent = true;

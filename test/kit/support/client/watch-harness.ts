@@ -1,9 +1,9 @@
-import { RollcallClient } from '../../../src/client/client.ts';
-import type { WatchBatch } from '../../../src/client/types.ts';
-import type { Watch } from '../../../src/client/watch/watch.ts';
-import type { rollcall } from '../../../src/gen/rollcall.js';
-import type { Stream } from '../../kit/doubles/fake-member.ts';
-import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { RollcallClient } from '../../../../src/client/client.ts';
+import type { WatchBatch } from '../../../../src/client/types.ts';
+import type { Watch } from '../../../../src/client/watch/watch.ts';
+import type { rollcall } from '../../../../src/gen/rollcall.js';
+import type { Behaviour, Stream } from '../../doubles/fake-member.ts';
+import { FakeMember, v1 } from '../../doubles/fake-member.ts';
 
 export type Create = rollcall.v1.WatchCreate.$Properties;
 export type Response = rollcall.v1.WatchResponse.$Properties;
@@ -12,13 +12,13 @@ export const K = v1.WatchBatchKind;
 export const members: FakeMember[] = [];
 export const clients: RollcallClient[] = [];
 
-/** A member whose watches are answered by `answer`, which may send as often as it likes. */
-export async function member(
+/** Responds to each watch with `answer`, which may send any number of messages. */
+export function watches(
   answer: (create: Create, send: (response: Response) => void, stream: Stream) => void,
   creates: Create[] = [],
   acks: [number, number][] = [],
-): Promise<FakeMember> {
-  const started = await FakeMember.start({
+): Behaviour {
+  return {
     watch: (stream) => {
       stream.on('data', (bytes: Buffer) => {
         const { create, ack } = v1.WatchRequest.decode(bytes);
@@ -31,7 +31,11 @@ export async function member(
         answer(create, send, stream);
       });
     },
-  });
+  };
+}
+
+export async function member(...script: Parameters<typeof watches>): Promise<FakeMember> {
+  const started = await FakeMember.start(watches(...script));
   members.push(started);
   return started;
 }

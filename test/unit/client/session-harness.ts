@@ -1,9 +1,7 @@
 import type { Clock, Timer } from '../../../src/base/clock.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { SeededRandom } from '../../../src/base/random.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { ClientError } from '../../../src/client/client-error.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientError } from '../../../src/client/client-error.ts';
 import type {
   LostInstance,
   Restored,
@@ -12,15 +10,22 @@ import type {
   SessionState,
 } from '../../../src/client/session/session-types.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
-import { FakeMember } from '../../kit/doubles/fake-member.ts';
+import type { FakeMember } from '../../kit/doubles/fake-member.ts';
+import { failureOf } from '../../kit/support/client/failure.ts';
+import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 import type { Script } from './session-book.ts';
 import { SessionBook } from './session-book.ts';
 
-/** A clock that a test advances, and that can jump over timers as for a process that was stopped. */
-export class JumpClock implements Clock {
-  readonly #clock = new ManualClock();
+/** The client's clock. It counts pending timers, and can jump as in a process that was suspended. */
+class JumpClock implements Clock {
+  readonly #clock: Clock;
+  readonly #timers = new Set<Timer>();
   #jumpedMs = 0;
   #heldTurns: (() => void)[] | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   wallMs(): number {
     return this.#clock.wallMs() + this.#jumpedMs;
@@ -31,7 +36,17 @@ export class JumpClock implements Clock {
   }
 
   setTimer(ms: number, callback: () => void): Timer {
-    return this.#clock.setTimer(ms, callback);
+    const timer = this.#clock.setTimer(ms, () => {
+      this.#timers.delete(timer);
+      callback();
+    });
+    this.#timers.add(timer);
+    return {
+      cancel: () => {
+        this.#timers.delete(timer);
+        timer.cancel();
+      },
+    };
   }
 
   nextTurn(callback: () => void): Timer {
@@ -40,16 +55,10 @@ export class JumpClock implements Clock {
       turns.push(callback);
       return { cancel: () => void turns.splice(turns.indexOf(callback), 1) };
     }
-    // As for the real one, the sockets are read before.
-    const immediate = setImmediate(callback);
-    return { cancel: () => clearImmediate(immediate) };
+    return this.#clock.nextTurn(callback);
   }
 
-  advance(ms: number): void {
-    this.#clock.advance(ms);
-  }
-
-  /** Time passes and no timer fires: those that are due do when the clock is advanced next. */
+  /** Time passes and no timer fires. */
   jump(ms: number): void {
     this.#jumpedMs += ms;
   }
@@ -71,7 +80,7 @@ export class JumpClock implements Clock {
   }
 
   get timers(): number {
-    return this.#clock.pendingCount;
+    return this.#timers.size;
   }
 }
 
@@ -84,25 +93,18 @@ export interface Told {
   readonly ended: (ClientError | undefined)[];
 }
 
-/** Members that share one book, a client whose time the test owns, and what sessions told. */
+/** Scripted members that share one book, and their clients, on virtual time. */
 export class SessionHarness {
   readonly book = new SessionBook();
-  readonly clock = new JumpClock();
-  readonly #members: FakeMember[] = [];
-  readonly #clients: RollcallClient[] = [];
+  readonly net = new VirtualNetwork();
+  readonly clock = new JumpClock(this.net.clock);
 
-  async member(script?: Script, port = 0): Promise<FakeMember> {
-    const member = await FakeMember.start({ session: this.book.serve(script) }, port);
-    this.#members.push(member);
-    return member;
+  member(script?: Script, address?: string): FakeMember {
+    return this.net.member({ session: this.book.serve(script) }, address);
   }
 
   client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
-    // Not the same for two: request ids are drawn from it.
-    const random = new SeededRandom(7 + this.#clients.length);
-    const client = new RollcallClient({ spread: false, clock: this.clock, random, ...options, servers });
-    this.#clients.push(client);
-    return client;
+    return this.net.client(servers, { clock: this.clock, ...options });
   }
 
   /** A session with the first of these members, and with the next ones where that fails. */
@@ -134,17 +136,11 @@ export class SessionHarness {
     return Object.assign(session, { told });
   }
 
-  /** Lets the client's time pass, about as fast as the real one, until `holds` does. */
-  async until(holds: () => boolean, what: string, stepMs = 5, timeoutMs = 45_000): Promise<void> {
-    const endMs = performance.now() + timeoutMs;
-    while (!holds()) {
-      if (performance.now() > endMs) throw new Error(`waited in vain: ${what}`);
-      await new Promise((resolve) => setTimeout(resolve, 2));
-      this.clock.advance(stepMs);
-    }
+  until(holds: () => boolean, what: string): Promise<void> {
+    return this.net.until(holds, what);
   }
 
-  /** The same until the promise settles. */
+  /** Awaits the promise, with a limit in virtual time. */
   async settled<T>(promise: Promise<T>, what: string): Promise<T> {
     let isSettled = false;
     const mark = (): void => {
@@ -155,18 +151,12 @@ export class SessionHarness {
     return promise;
   }
 
-  async failureOf(promise: Promise<unknown>): Promise<ClientError> {
-    const error: unknown = await this.settled(promise, 'a failure').then(
-      () => undefined,
-      (thrown: unknown) => thrown,
-    );
-    if (error instanceof ClientError) return error;
-    throw new Error(`no ClientError: ${String(error)}`);
+  failureOf(promise: Promise<unknown>): Promise<ClientError> {
+    return failureOf(this.settled(promise, 'a failure'));
   }
 
   stop(): void {
-    for (const client of this.#clients.splice(0)) client.close();
-    for (const member of this.#members.splice(0)) member.kill();
+    this.net.stop();
   }
 }
 

@@ -1,0 +1,87 @@
+import type { RegistryApi } from '../../../../src/api/types.ts';
+import { SeededRandom } from '../../../../src/base/random.ts';
+import { RollcallClient } from '../../../../src/client/client.ts';
+import type { ClientOptions } from '../../../../src/client/client-options.ts';
+import { type Behaviour, FakeMember } from '../../doubles/fake-member.ts';
+import { MemoryWire } from '../../simulator/wire/memory-wire.ts';
+import type { ServeOptions, ServingProcess } from '../../simulator/wire/serving-process.ts';
+import { WorldClock } from '../../simulator/world/world-clock.ts';
+
+const latencyMs = 1;
+const waitMsMax = 300_000;
+
+/**
+ * Clients and members in memory, on virtual time. Whenever all promises have settled, the clock jumps to the next
+ * timer, so a test simply awaits its calls. Do not await real I/O: virtual time would race it.
+ */
+export class VirtualNetwork {
+  readonly clock = Object.assign(new WorldClock(), { isFrozen: false, isOver: false });
+  readonly #wire = new MemoryWire({ world: this.clock, delayMs: () => latencyMs, isCut: () => false });
+  readonly #clients: RollcallClient[] = [];
+  readonly #observers: (() => void)[] = [];
+  #hosts = 0;
+  #nextStep = setImmediate(() => this.#step());
+
+  /** A new address, at which nothing listens yet. */
+  newAddress(): string {
+    return `member-${++this.#hosts}.test:7400`;
+  }
+
+  serve(address: string, apis: Omit<ServeOptions, 'clock' | 'onFatal'>): ServingProcess {
+    const onFatal = (error: unknown): never => {
+      throw error;
+    };
+    return this.#wire.serve(address.replace(/:\d+$/, ''), { ...apis, clock: this.clock, onFatal });
+  }
+
+  /** A member with scripted responses. */
+  member(behaviour: Behaviour, address: string = this.newAddress()): FakeMember {
+    // The scripted service replaces every method of the registry.
+    const registry = {} as RegistryApi;
+    return new FakeMember(behaviour, this.clock, (service) => {
+      const process = this.serve(address, { registry, services: [service] });
+      return { address, kill: () => process.kill() };
+    });
+  }
+
+  /** The options that put one client on this network. */
+  runtime(): Pick<ClientOptions, 'clock' | 'connect' | 'random'> {
+    const { connect } = this.#wire.connector(`client-${++this.#hosts}`, this.clock);
+    // Each client needs its own seed, since it draws request ids.
+    return { clock: this.clock, connect, random: new SeededRandom(this.#hosts) };
+  }
+
+  client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
+    const client = new RollcallClient({ spread: false, ...this.runtime(), ...options, servers });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Lets virtual time pass. */
+  elapse(ms: number): Promise<void> {
+    return new Promise((resolve) => this.clock.setTimer(ms, resolve));
+  }
+
+  /** Resolves at the first instant at which the condition holds. */
+  async until(holds: () => boolean, what: string): Promise<void> {
+    const endMs = this.clock.monotonicMs() + waitMsMax;
+    while (!holds()) {
+      if (this.clock.monotonicMs() > endMs) throw new Error(`timed out waiting for: ${what}`);
+      await new Promise<void>((resolve) => this.#observers.push(resolve));
+    }
+  }
+
+  stop(): void {
+    clearImmediate(this.#nextStep);
+    for (const client of this.#clients.splice(0)) client.close();
+  }
+
+  #step(): void {
+    // Observers get a turn of their own, so that they see the effects of the promises that this step settles.
+    this.#nextStep = setImmediate(() => {
+      this.#nextStep = setImmediate(() => this.#step());
+      for (const observe of this.#observers.splice(0)) observe();
+    });
+    this.clock.step(this.clock.monotonicMs() + 1_000);
+  }
+}
