@@ -37,12 +37,18 @@ export function updateAffectedAliases(draft: RegistrationDraft): void {
 
 /** Gives each alias check of an instance the current status of its target. */
 export function updateAliases(draft: RegistrationDraft, name: InstanceName): void {
+  const current = draft.get(name)?.written;
+  if (current === undefined) return;
+  const statuses = current.checks.map((check) =>
+    check.alias === undefined ? undefined : targetStatus(draft, current.node.name, check),
+  );
+  // An edit also recomputes the status of the instance, which an operator may have set.
+  if (current.checks.every(({ status }, i) => status === (statuses[i] ?? status))) return;
   draft.edit(name, ({ checks, written }) => ({
     written,
-    checks: checks.map((check) => {
-      if (check.written.alias === undefined) return check;
-      const status = targetStatus(draft, written.node.name, check.written);
-      return { native: undefined, written: { ...check.written, status } };
+    checks: checks.map((check, i) => {
+      const status = statuses[i];
+      return status === undefined ? check : { native: undefined, written: { ...check.written, status } };
     }),
   }));
 }

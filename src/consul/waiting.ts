@@ -1,6 +1,6 @@
 import type { Access } from '../auth/access.ts';
 import { checkCredential } from '../auth/current-credential.ts';
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { quotaKeyOf, type Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import type { Replica } from '../replica/types.ts';
@@ -43,7 +43,7 @@ export class Waiting {
   readonly #options: WaitingOptions;
   readonly #quota: SharedQuota;
   readonly #held = new Set<HeldQuery>();
-  #timer: Timer | undefined;
+  #isReviewScheduled = false;
   /** The revision of the permissions at the last review. */
   #reviewedAt = -1;
 
@@ -121,12 +121,14 @@ export class Waiting {
   }
 
   #scheduleReview(): void {
-    this.#timer ??= this.#options.clock.setTimer(reviewEveryMs, () => this.#review(), { unref: true });
+    if (this.#isReviewScheduled) return;
+    this.#isReviewScheduled = true;
+    this.#options.clock.setTimer(reviewEveryMs, () => this.#review(), { unref: true });
   }
 
   #review(): void {
     const { access, replica } = this.#options;
-    this.#timer = undefined;
+    this.#isReviewScheduled = false;
     if (this.#held.size === 0) return;
     this.#scheduleReview();
     const isCutOff = this.#isCutOff();

@@ -32,7 +32,8 @@ it('answers a small request while large filters run', async () => {
   ]) {
     const large = cluster.send(`GET ${path}`);
     await cluster.run(20);
-    expect((await cluster.outcome(Promise.race([large, cluster.send('GET kv/none')]))).status, path).toBe(404);
+    const first = await cluster.outcome(Promise.race([large, cluster.send('GET kv/none')]));
+    expect([path, first.status]).toEqual([path, 404]);
     expect((await cluster.outcome(large)).status).toBe(200);
   }
 });

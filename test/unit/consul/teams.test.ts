@@ -13,7 +13,13 @@ const passing = async (service: string) => ((await cluster.json(`health/service/
 
 function registerNatively(written: object, more: object = {}) {
   const consul = JSON.stringify({ id: 'x', node: { name: '10.0.0.1', address: '' }, checks: [], ...written });
-  const instance = { service: 'web', id: 'x', endpoints: [{ address: '10.0.0.3', port: 81 }], consul, ...more };
+  const instance = {
+    service: 'web',
+    id: 'x',
+    endpoints: [{ name: 'main', protocol: 'http', address: '10.0.0.3', port: 81 }],
+    consul,
+    ...more,
+  };
   const spec = checkSpec(rollcall.v1.InstanceSpec.encode(instance).finish());
   const request = { spec, lifetime: { kind: 'persistent' }, ifAbsent: false, ifIncarnation: 0, requestId: '' } as const;
   const { registry } = must(cluster.services.get(cluster.follower), 'services');
