@@ -40,6 +40,7 @@ export class CheckingMembers {
   /** By the key of the instance. */
   readonly #opinions = new Map<string, Map<MemberId, SaidOpinion>>();
   #nextMark: number;
+  #firstHeardTick: number | undefined;
   #order = new CheckOrder([]);
   #listeners: readonly Listener[] = [];
 
@@ -59,6 +60,15 @@ export class CheckingMembers {
 
   hasHeard(member: MemberId): boolean {
     return this.#members.has(member);
+  }
+
+  /** Whether each member has reported that its checks are disabled, or has stayed silent long after others reported. */
+  areAllDisabled(all: readonly MemberId[], nowTick: number): boolean {
+    const isOverdue = nowTick - (this.#firstHeardTick ?? nowTick) > this.#options.silentTicksMax;
+    return all.every((id) => {
+      const member = this.#members.get(id);
+      return member === undefined ? isOverdue : !member.checks;
+    });
   }
 
   opinionOf(member: MemberId | undefined, key: string): SaidOpinion | undefined {
@@ -91,6 +101,7 @@ export class CheckingMembers {
     member.isNew = isNew;
     member.heardTick = nowTick;
     member.checks = checks;
+    this.#firstHeardTick ??= nowTick;
     if (isDeepStrictEqual(member.listeners, listeners)) return;
     member.listeners = listeners;
     this.#listeners = [...this.#members.values()].flatMap((one) => one.listeners);

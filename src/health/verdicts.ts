@@ -44,6 +44,8 @@ interface Leadership {
   /** Keys of instances whose check has passed, until the state says that they can be called. */
   readonly starting: Set<string>;
   isReady: boolean;
+  /** By the configuration of the members, so no check will ever run. */
+  areChecksDisabled: boolean;
 }
 
 /**
@@ -86,6 +88,7 @@ export class Verdicts implements Duty {
       open,
       starting: new Set<string>(),
       isReady: false,
+      areChecksDisabled: false,
     };
     this.#leadership = leadership;
     for (const instance of instances.all()) {
@@ -164,7 +167,11 @@ export class Verdicts implements Duty {
 
   #count(leadership: Leadership): void {
     const { members, sinceTick } = leadership;
-    const hasChanged = members.count(this.#nowTick);
+    const hasOtherMembers = members.count(this.#nowTick);
+    const areChecksDisabled =
+      members.order.members.length === 0 && members.areAllDisabled(this.#options.members(), this.#nowTick);
+    const hasChanged = hasOtherMembers || areChecksDisabled !== leadership.areChecksDisabled;
+    leadership.areChecksDisabled = areChecksDisabled;
     leadership.isReady ||=
       (this.#nowTick - sinceTick) * this.#options.tickMs >= patienceMs ||
       this.#options.members().every((member) => members.hasHeard(member));
@@ -194,13 +201,18 @@ export class Verdicts implements Duty {
     const { members } = leadership;
     const instance = this.#options.instances.get(key);
     const [first, second] = instance === undefined ? [] : members.order.firstTwo(instance.hash);
-    const { asked, verdict } = instance === undefined ? {} : this.#conclude(members, instance, first, second);
+    const { asked, verdict } = instance === undefined ? {} : this.#conclude(leadership, instance, first, second);
     if (verdict === 0 && instance?.failure === awaitedPass) this.#start(leadership, instance);
     else if (instance !== undefined && verdict !== undefined) this.#add(leadership, instance, verdict);
     members.setDoubted(key, asked === 'first' ? first : asked === 'second' ? second : undefined);
   }
 
-  #conclude(members: CheckingMembers, instance: CheckedInstance, first?: MemberId, second?: MemberId): Conclusion {
+  #conclude(
+    { areChecksDisabled, members }: Leadership,
+    instance: CheckedInstance,
+    first?: MemberId,
+    second?: MemberId,
+  ): Conclusion {
     const { check, failure, incarnation, key, specRevision } = instance;
     // Its check was removed, and nobody would clear what that has found.
     if (check === undefined) return { verdict: 0 };
@@ -210,6 +222,8 @@ export class Verdicts implements Duty {
       const isOfThis = opinion?.incarnation === incarnation && opinion.specRevision === specRevision;
       return isOfThis ? opinion.failure : undefined;
     };
+    // Members report only while some instance has a check. That none has reported yet is not a pass.
+    if (failure === awaitedPass && first === undefined && !areChecksDisabled) return {};
     return conclude(failure, {
       first: opinionOf(first),
       second: opinionOf(second),

@@ -1,10 +1,11 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { checkerBounds } from '../../../src/health/checker.ts';
+import { specOf, statusOf } from '../../../src/state-machine/view-codec.ts';
 import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 
-const { CheckFailure, CheckKind } = rollcall.v1;
+const { CheckFailure, CheckKind, InstanceStatus } = rollcall.v1;
 const tcp = { kind: CheckKind.CHECK_KIND_TCP, intervalMs: 1_000, timeoutMs: 500 };
 const refused = { failure: CheckFailure.CHECK_FAILURE_REFUSED };
 
@@ -121,5 +122,50 @@ describe('checks', () => {
     expect(failures.every((failure) => failure === refused.failure)).toBe(true);
     expect(cluster.replica('a').status().lastIndex - lastIndex).toBeLessThan(100);
     expect(count).toBeGreaterThan(checkerBounds.probesMax);
+  });
+});
+
+describe('an instance that waits for its first passed check', () => {
+  async function register(): Promise<void> {
+    await cluster.add('web', 8_000, { ...tcp, awaitsPass: true });
+    await cluster.setStatus('web', InstanceStatus.INSTANCE_STATUS_STARTING);
+  }
+
+  function isUp(): boolean {
+    const view = cluster.replica(cluster.running).state.view('default', 'web', 'web');
+    return view !== undefined && statusOf(specOf(view)) === InstanceStatus.INSTANCE_STATUS_UP;
+  }
+
+  it('is not up before the members have reported to the leader', async () => {
+    await start();
+    await cluster.run(10_000);
+    cluster.answer = () => refused;
+    const reports = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask').mockResolvedValue(undefined));
+    await register();
+    await cluster.run(10_000);
+    expect(isUp()).toBe(false);
+    for (const report of reports) report.mockRestore();
+    await cluster.run(10_000);
+    expect(isUp()).toBe(false);
+    cluster.answer = () => ({ failure: 0 });
+    await cluster.until('the status up', () => isUp() || undefined);
+  });
+
+  it('is not up while the only member that checks is silent', async () => {
+    await start({}, ['a', 'c']);
+    cluster.answer = () => refused;
+    await register();
+    await cluster.run(5_000);
+    vi.spyOn(cluster.replica('b'), 'ask').mockResolvedValue(undefined);
+    await cluster.run(20_000);
+    expect(isUp()).toBe(false);
+  });
+
+  it.each([[[]], [['c']]])('is up if checks are disabled on all members (silent: %j)', async (silent) => {
+    await start({}, ['a', 'b', 'c']);
+    for (const id of silent) vi.spyOn(cluster.replica(id), 'ask').mockResolvedValue(undefined);
+    await register();
+    await cluster.run(10_000);
+    expect(isUp()).toBe(true);
   });
 });
