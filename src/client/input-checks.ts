@@ -37,6 +37,9 @@ export function checkService(field: string, name: string): void {
   if (!isService(name)) throw wrongName(field, name, 'a-z, 0-9, "-", "." and "_"');
 }
 
+// Released names: programs may import them.
+export { checkNamespace as checkName, isNamespace as isName };
+
 function wrongName(field: string, name: string, alphabet: string): ClientError {
   return ClientError.invalidField(field, `is "${name}", must have at most ${nameBytesMax} of ${alphabet}`);
 }

@@ -1,8 +1,8 @@
 import { rollcall } from '../../gen/rollcall.js';
 import { fromEntry } from './config-entry.ts';
-import type { ConfigEntry, WatchConfigOptions } from './config-types.ts';
+import type { ConfigChange, ConfigEntry, WatchConfigOptions } from './config-types.ts';
 import { defaultNamespace } from '../convert.ts';
-import type { WatchedTable } from '../watch/table-watch.ts';
+import { type FollowOptions, TableWatches, type TableWatchesOptions, type WatchedTable } from '../watch/table-watch.ts';
 
 const v1 = rollcall.v1;
 
@@ -24,4 +24,24 @@ export function watchedKeys({
     },
     idOf: ({ key }) => key,
   };
+}
+
+/**
+ * The watches of keys of one client. Unused here, but released: programs may import it.
+ * @internal
+ */
+export class ConfigWatches {
+  readonly #watches: TableWatches;
+
+  constructor(options: TableWatchesOptions) {
+    this.#watches = new TableWatches(options);
+  }
+
+  open(options: FollowOptions & WatchConfigOptions): AsyncGenerator<ConfigChange, void> {
+    return this.#watches.open(watchedKeys(options), options);
+  }
+
+  close(): void {
+    this.#watches.close();
+  }
 }

@@ -113,12 +113,19 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
   return attempt;
 }
 
-/** `fetch` says only that it has failed. Programs look at the class and the cause, so these stay. */
+/** Adds an explanation to the cause. Programs compare the message, and the class and fields of the cause, so these stay. */
 function named(error: unknown, { address, id, port }: PickedEndpoint, service: string): unknown {
   if (!(error instanceof TypeError) || error.message !== 'fetch failed') return error;
-  const { next, what } = callFailure(error.cause);
-  const message = `fetch failed: instance ${id} of ${service} at ${address}:${port}: ${what}; ${next}`;
-  return new TypeError(message, { cause: error.cause });
+  const original = error.cause;
+  if (!(original instanceof Error) || original instanceof DOMException) return error;
+  const { next, what } = callFailure(original);
+  // A copy, because requests on one connection may fail with the same error object.
+  const cause = new Error(`instance ${id} of ${service} at ${address}:${port}: ${what}; ${next}`, { cause: original });
+  for (const key of Reflect.ownKeys(original)) {
+    if (!Object.hasOwn(cause, key)) Reflect.set(cause, key, Reflect.get(original, key));
+  }
+  Reflect.setPrototypeOf(cause, Reflect.getPrototypeOf(original));
+  return new TypeError(error.message, { cause });
 }
 
 /** Codes of undici for a request that it does not send. */

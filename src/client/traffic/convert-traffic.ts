@@ -12,7 +12,7 @@ const v1 = rollcall.v1;
 const checkKinds: readonly HealthCheck['kind'][] = ['tcp', 'http', 'grpc', 'ttl', 'host'];
 
 /** Undefined for a check of a kind that this version does not know. */
-function toCheck({ kind, ...check }: HealthCheck): rollcall.v1.HealthCheck.$Properties | undefined {
+export function toCheck({ kind, ...check }: HealthCheck): rollcall.v1.HealthCheck.$Properties | undefined {
   if (kind === 'unrecognised') return undefined;
   const { endpoint = '', path = '', grpcService = '', host = '', tls = false, tlsName = '' } = check;
   const { method = '', headers = [], body = '' } = check;
@@ -28,7 +28,7 @@ const textFields = ['endpoint', 'path', 'method', 'body', 'grpcService', 'host',
 const otherFields = ['port', 'tls', 'intervalMs', 'timeoutMs', 'rise', 'fall', 'awaitsPass', 'removeAfterMs'] as const;
 
 /** Has the fields that were given when it was registered. */
-function fromCheck({ kind, headers, ...check }: rollcall.v1.HealthCheck.$Properties): HealthCheck {
+export function fromCheck({ kind, headers, ...check }: rollcall.v1.HealthCheck.$Properties): HealthCheck {
   const given = [...textFields, ...otherFields].flatMap((name) => (check[name] ? [[name, check[name]] as const] : []));
   return {
     kind: checkKinds[(kind ?? 0) - 1] ?? 'unrecognised',
@@ -78,6 +78,11 @@ export function fromDrain(drain: rollcall.v1.Drain.$Properties): Drain {
   const { selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
   const selector = fromSelector(covered);
   return { ...(selector === undefined ? {} : { selector }), ...facts };
+}
+
+/** Unused here, but released: programs may import it. */
+export function toSelector(selector: DrainSelector): rollcall.v1.DrainSelector.$Properties {
+  return { ...selector };
 }
 
 function fromSelector(selector: rollcall.v1.DrainSelector.$Properties | null | undefined): DrainSelector | undefined {

@@ -67,7 +67,10 @@ it.each([
   const named = `instance i${ports[port]} of ${service} at 127.0.0.1:${ports[port]}: ${what}`;
   const error: unknown = await here.client.fetch(service, path).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(TypeError);
-  expect(error).toMatchObject({ message: expect.stringContaining(`fetch failed: ${named}`), cause: expect.any(Error) });
+  expect(error).toMatchObject({
+    message: 'fetch failed',
+    cause: { message: expect.stringContaining(named), cause: expect.any(Error) },
+  });
   const { code, text } = await trace(service, '--path', path);
   expect(text).toMatch(new RegExp(`^${step} +\\d+ ms +FAILED: ${what}`, 'm'));
   expect([code, text]).toEqual([5, expect.stringContaining(named)]);

@@ -46,6 +46,16 @@ describe('a call of a service over HTTP', () => {
     expect(failed).toEqual([`${dead}`]);
   });
 
+  it("fails with Node's message, and explains the failure in a cause that keeps Node's fields", async () => {
+    const port = await closedPort();
+    const message = expect.stringContaining(`of web at 127.0.0.1:${port}: nothing listens at its port`);
+    await expect(serviceAt(port).fetch.call('/', {})).rejects.toMatchObject({
+      name: 'TypeError',
+      message: 'fetch failed',
+      cause: { code: 'ECONNREFUSED', syscall: 'connect', port, message, stack: message },
+    });
+  });
+
   it('is repeated after a break only if it is idempotent', async () => {
     const breaks = await serve((request) => request.socket.destroy());
     const works = await serve((_, response) => response.end('ok'));
