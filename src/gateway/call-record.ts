@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { callFailure } from '../base/call-failure.ts';
 import { type CallSpan, type SpanSource, tracedMethod } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Random } from '../base/random.ts';
@@ -31,6 +32,7 @@ export interface CallRecordOptions {
 }
 
 const traceIdBytes = 16;
+const loggedFailuresMax = 20;
 
 /** Gathers what is known of a call until it ends. */
 export class CallRecord {
@@ -42,6 +44,7 @@ export class CallRecord {
   readonly #url: string;
   readonly #headers: IncomingHttpHeaders;
   readonly #beganMs: number;
+  readonly #failures: string[] = [];
   #caller: Caller | undefined;
   #traceId: string | undefined;
 
@@ -70,24 +73,41 @@ export class CallRecord {
   refuse(problem: Problem): Problem {
     this.problem = problem;
     if (!(problem instanceof InstanceProblem)) return problem;
-    const given = /^\w\w-([\da-f]{32})-/.exec(String(this.#headers['traceparent']))?.[1];
-    const traceId = (this.#traceId =
-      given ?? Buffer.from(this.#options.random.bytes('trace-id', traceIdBytes)).toString('hex'));
+    const traceId = this.#ensureTraceId();
     const what = problem.status === 504 ? 'has not answered in time' : 'has failed';
-    const hidden = `the call to ${this.service} ${what}; the log of the gateway has the reason under the trace id`;
-    const message = this.#caller?.hasToken ? problem.message : `${hidden} ${traceId}`;
+    const message = this.#caller?.hasToken ? problem.message : this.#redacted(what);
     return new Problem(problem.status, message, {}, { traceId });
+  }
+
+  /** The same for one of several instances that a request calls. Errors of connections contain the address. */
+  describeFailure(id: string, error: Error): string {
+    if (this.#caller?.hasToken) return error.message;
+    const { code } = callFailure(error);
+    if (this.#failures.length < loggedFailuresMax) this.#failures.push(`${id}: ${error.message || code}`);
+    return this.#redacted(`has failed (${code})`);
+  }
+
+  #redacted(what: string): string {
+    const hint = `the log of the gateway has the reason under the trace id ${this.#ensureTraceId()}`;
+    return `the call to ${this.service} ${what}; ${hint}`;
+  }
+
+  #ensureTraceId(): string {
+    const given = /^\w\w-([\da-f]{32})-/.exec(String(this.#headers['traceparent']))?.[1];
+    this.#traceId ??= given ?? Buffer.from(this.#options.random.bytes('trace-id', traceIdBytes)).toString('hex');
+    return this.#traceId;
   }
 
   /** @param grpcCode Of a call over gRPC. */
   end(status: number, grpcCode?: string): void {
     const { clock, onCall } = this.#options;
-    const { problem, service, span } = this;
+    const { service, span } = this;
+    const problem = this.problem?.message ?? (this.#failures.length === 0 ? undefined : this.#failures.join('; '));
     const durationMs = Math.round((clock.monotonicMs() - this.#beganMs) * 1_000) / 1_000;
     const [path = ''] = this.#url.split('?', 1);
     if (span?.isRecording) this.#endSpan(span, status, grpcCode);
     const [caller, method] = [this.#caller?.name ?? '', this.#method];
-    onCall({ service, caller, method, path, status, durationMs, problem: problem?.message, traceId: this.#traceId });
+    onCall({ service, caller, method, path, status, durationMs, problem, traceId: this.#traceId });
   }
 
   #endSpan(span: CallSpan, status: number, grpcCode: string | undefined): void {

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
 import type { OpenAnswer, Prepare, Send } from './instance-answer.ts';
-import { Problem, soon } from './problem.ts';
+import { InstanceProblem, Problem, soon } from './problem.ts';
 import { readBody } from './request-body.ts';
 
 /** What callers can make the gateway hold by calls to all instances of a service. */
@@ -40,6 +40,8 @@ export interface Dispatch {
   readonly response: ServerResponse;
   readonly endpoints: readonly ResolvedEndpoint[];
   readonly prepare: Prepare;
+  /** What the caller may know about a failed connection to an instance. */
+  readonly describeFailure: (id: string, error: Error) => string;
   /** For all calls together. */
   readonly timeoutMs: number;
 }
@@ -118,12 +120,16 @@ class Round {
   async #call(endpoint: ResolvedEndpoint, send: Send): Promise<InstanceAnswer> {
     const { id } = endpoint;
     const { signal } = this.#end;
+    let hasResponded = false;
     try {
       signal.throwIfAborted();
       const { body, status, type } = await send(endpoint);
+      hasResponded = true;
       return { id, status, type, body: await this.#read(body) };
     } catch (error) {
       if (signal.aborted) return { id, error: `no answer within ${this.#dispatch.timeoutMs} ms` };
+      const isOfConnection = error instanceof Problem ? error instanceof InstanceProblem : !hasResponded;
+      if (isOfConnection) return { id, error: this.#dispatch.describeFailure(id, error as Error) };
       const { message } = error as Error;
       if (!(error instanceof Problem) || !('grpcStatus' in error.more)) return { id, error: message };
       return { id, error: message, status: error.status, ...(error.more as Pick<Failure, 'grpcStatus'>) };

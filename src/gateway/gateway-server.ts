@@ -42,6 +42,7 @@ export interface PlainCall {
    * @throws Problem if the gateway does not serve it, or not so often
    */
   readonly enter: (service: string) => void;
+  readonly describeFailure: CallRecord['describeFailure'];
   /** What calls of this service need for their headers. */
   readonly forwarded: (service: string) => Forwarded & Pick<HttpCall, 'isServed'>;
 }
@@ -144,12 +145,16 @@ export class GatewayServer {
     report.end(response.headersSent ? response.statusCode : httpStatuses.CANCELLED);
   }
 
-  async #answerPlain(call: Omit<PlainCall, 'enter' | 'forwarded'>, report: CallRecord): Promise<void> {
+  async #answerPlain(
+    call: Omit<PlainCall, 'describeFailure' | 'enter' | 'forwarded'>,
+    report: CallRecord,
+  ): Promise<void> {
     const { request, response } = call;
     // A service whose name is that of a plain route is there as well.
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
     const enter = (service: string): void => void this.serviceOf(service, report);
-    const answer = await this.#options.answerPlain({ ...call, enter, forwarded });
+    const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
+    const answer = await this.#options.answerPlain({ ...call, describeFailure, enter, forwarded });
     if ('json' in answer) {
       this.#send(response, answer.status, jsonBody(answer.json));
       return;

@@ -103,14 +103,14 @@ export class PlainRoutes {
     const { clock, config, grpcJson } = this.#options;
     const { service: name } = resolver;
     const { timeoutMs = 0 } = config.services[name] ?? {};
-    const { request, response } = call;
+    const { describeFailure, request, response } = call;
     const shared = { ...call.forwarded(name), request, path };
     const prepare = speaksGrpcAlone(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
       : overHttp(shared, clock);
     // A fallback replaces instances for single calls. A call to all of them stays here.
     const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
-    return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs });
+    return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs, describeFailure });
   }
 
   /** The instances of the service that meet the conditions of the caller. */

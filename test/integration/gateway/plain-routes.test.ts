@@ -438,14 +438,14 @@ describe('calls to all instances of a gRPC service', () => {
     expect((await post('/dispatch?name=shop', 'Echo', {})).json).toEqual([
       { id: 'a', status: 200, body: {} },
       { id: 'b', status: 200, body: {} },
-      { id: 'gone', error: expect.stringContaining('ECONNREFUSED') },
+      { id: 'gone', error: expect.stringMatching(/^the call to \w+ has failed \(ECONNREFUSED\)[^.]+$/) },
     ]);
     await ask('/register?name=shop&id=gone', { method: 'DELETE' });
     // Nobody has said yet which messages this service takes.
     await register({ name: 'down', id: 'gone', address: `${port}`, protocol: 'grpc' });
     expect(await post('/dispatch?name=down', 'Echo', {})).toEqual({
       status: 200,
-      json: [{ id: 'gone', error: expect.stringContaining('ECONNREFUSED') }],
+      json: [{ id: 'gone', error: expect.stringMatching(/^the call to \w+ has failed \(ECONNREFUSED\)[^.]+$/) }],
     });
   });
 

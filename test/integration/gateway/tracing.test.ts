@@ -88,6 +88,20 @@ it('tells instance and reason to a caller with a token, and the trace id to othe
   expect(whole.reports.find((each) => each.traceId === traceId)?.problem).toContain(reason);
 });
 
+it.each(['/dispatch?name=dead', '/aggregate?name=dead&key=id'])(
+  '%s shows the address of a failed instance only to a caller with a token',
+  async (path) => {
+    const textWith = async (headers: Record<string, string>) => (await fetch(whole.url + path, { headers })).text();
+    const address = `127.0.0.1:${closed}`;
+    expect(await textWith(token)).toContain(address);
+    const text = await textWith({});
+    expect(text).toContain('ECONNREFUSED');
+    expect(text).not.toContain('127.0.0.1');
+    const traceId = /trace id (\w{32})/.exec(text)?.[1] ?? 'none';
+    expect(whole.reports.find((each) => each.traceId === traceId)?.problem).toContain(address);
+  },
+);
+
 it('records a call over gRPC', async () => {
   const channel = new Client(whole.url.slice('http://'.length), credentials.createInsecure());
   onTestFinished(() => channel.close());
