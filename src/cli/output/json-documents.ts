@@ -244,10 +244,10 @@ export const jsonDocuments = {
       part('checked-file', {
         file: place.file,
         kind: z
-          .enum(['member', 'instances'])
+          .enum(['member', 'instances', 'gateway', 'sync'])
           .nullable()
-          .describe('`member`: for `serve`; `instances`: for `apply`; null: its keys do not tell'),
-        problems: list(fileProblem, 'what `serve` or `apply` would refuse'),
+          .describe('`member`: for `serve`; `instances`: for `apply`; else that command; null: unknown'),
+        problems: list(fileProblem, 'what that command would reject'),
         warnings: list(fileProblem, 'allowed, but probably a mistake'),
       }),
       'in the order given',

@@ -20,10 +20,10 @@ export function addCheckCommand(program: Command, io: CliIo, done: (exitCode: nu
     .command('check')
     .summary('find mistakes in files')
     .description(
-      'Lists every mistake in member configurations and in files for apply, with its line and how to correct it. ' +
+      'Lists every mistake in files for serve, apply, gateway and sync, with its line and how to correct it. ' +
         'Starts nothing and contacts no member. Exits with 2 if there is a mistake.',
     )
-    .argument('<file...>', 'files of both kinds, - for standard input')
+    .argument('<file...>', 'files of any of these kinds, - for standard input')
     .addHelpText('after', examples)
     .action(async (files: readonly string[], _: unknown, command: Command) => {
       const context = contextOf(command, io);

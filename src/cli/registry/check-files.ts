@@ -6,12 +6,15 @@ import { FileError, textOf } from '../../base/file-text.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { readYaml } from '../../base/yaml-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
+import { counted } from '../output/render.ts';
 import type { Declared } from './apply-file.ts';
 import { checkUnique, instanceFields, parseDeclared, refusalsOf } from './apply-file.ts';
 
+type FileKind = 'member' | 'instances' | 'gateway' | 'sync';
+
 export interface Checked {
-  /** Null if its keys fit neither. */
-  readonly kind: 'member' | 'instances' | null;
+  /** Null if its keys do not identify a kind. */
+  readonly kind: FileKind | null;
   /** What the file has, for people. */
   readonly content: string;
   readonly problems: readonly FileProblem[];
@@ -25,13 +28,15 @@ export interface Surroundings {
   readonly namespace: string;
 }
 
-/** Reads a file as `serve` or `apply` would, depending on its keys. */
+/** Reads a file as `serve`, `apply`, `gateway` or `sync` would, depending on its keys. */
 export async function checkFile(bytes: Uint8Array, file: string, surroundings: Surroundings): Promise<Checked> {
   let kind: Checked['kind'] = null;
   try {
     const text = textOf(bytes, file);
     kind = await kindOf(text, file);
     if (kind === 'member') return await checkMember(text, file, surroundings);
+    if (kind === 'gateway') return await checkGateway(text, file, surroundings);
+    if (kind === 'sync') return await checkSync(text, file, surroundings);
     return await checkInstances(parseDeclared(text, file, surroundings.namespace));
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
@@ -39,17 +44,23 @@ export async function checkFile(bytes: Uint8Array, file: string, surroundings: S
   }
 }
 
-async function kindOf(text: string, file: string): Promise<'member' | 'instances'> {
+async function kindOf(text: string, file: string): Promise<FileKind> {
+  const { gatewaySchema } = await import('../../gateway/config.ts');
+  const { syncSchema } = await import('../../sync/config.ts');
   const { keyNamesBelow } = await import('../../server/config-schema.ts');
   const groups = readYaml(text, file).flatMap(({ value }) => value);
   const keys = groups.flatMap((group) => (typeof group === 'object' && group !== null ? Object.keys(group) : []));
   const count = (known: readonly string[]): number => keys.filter((key) => known.includes(key)).length;
   const members = count(keyNamesBelow([]));
   const instances = count(['instances', ...instanceFields]);
+  const gateway = count(Object.keys(gatewaySchema.shape));
+  // Members share some keys with gateways, and win a tie.
+  if (gateway > Math.max(members, instances) && !keys.includes('registries')) return 'gateway';
+  if (count(Object.keys(syncSchema.shape)) > Math.max(members, instances)) return 'sync';
   if (members !== instances) return members > instances ? 'member' : 'instances';
   const what =
-    'is for neither `rollcall serve` nor `rollcall apply`; write the keys of a member (memberId, dataDirectory, ...) ' +
-    'or of instances (service, id, endpoints, ...)';
+    'is for neither `rollcall serve` nor `apply`, `gateway` or `sync`; write the keys of a member (memberId, ...), ' +
+    'of instances (service, id, endpoints, ...), of a gateway (services, ...) or of a sync (registries)';
   throw new FileError([{ file, line: 0, field: '', text: what }]);
 }
 
@@ -66,19 +77,24 @@ async function checkMember(text: string, file: string, surroundings: Surrounding
     ['audit.file', auditProblem(config.audit.file, config.dataDirectory)],
     ['backup.directory', backupProblem(config.backup.directory)],
   ].flatMap(([field = '', text]) => (text === undefined ? [] : [{ file, line: 0, field, text }]));
+  const issuerFiles = config.issuers.flatMap(({ keys: { ca, from, tokenFile } }) => [ca, tokenFile, from]);
   return {
     kind: 'member',
     content,
     problems,
-    warnings: [...config.warnings, ...warnings, ...unwritten, ...missingFiles(config, file)],
+    warnings: [...config.warnings, ...warnings, ...unwritten, ...missingFiles(file, { 'auth.jwt': issuerFiles })],
   };
 }
 
-/** Without them, the member starts and refuses the tokens of the issuer. */
-function missingFiles({ issuers }: MemberConfig, file: string): FileProblem[] {
-  const paths = issuers.flatMap(({ keys: { ca, from, tokenFile } }) => [ca, tokenFile, from]);
-  const missing = paths.filter((path) => path?.startsWith('/') === true && !existsSync(path));
-  return [...new Set(missing)].map((path) => ({ file, line: 0, field: 'auth.jwt', text: `${path} does not exist` }));
+/** Only warnings, because the configuration may be for another machine. */
+function missingFiles(
+  file: string,
+  pathsByField: Readonly<Record<string, readonly (string | undefined)[]>>,
+): FileProblem[] {
+  return Object.entries(pathsByField).flatMap(([field, paths]) => {
+    const missing = paths.filter((path) => path?.startsWith('/') === true && !existsSync(path));
+    return [...new Set(missing)].map((path) => ({ file, line: 0, field, text: `${path} does not exist` }));
+  });
 }
 
 async function checkCertificate(
@@ -98,6 +114,38 @@ async function checkCertificate(
     if (!(error instanceof StorageError)) throw error;
     return { problems: told(error.message), warnings: [] };
   }
+}
+
+async function checkGateway(
+  text: string,
+  file: string,
+  { environment, workingDirectory }: Surroundings,
+): Promise<Checked> {
+  const { gatewayConfigOf } = await import('../../gateway/config.ts');
+  const { callers, registry, remotes, services, tls } = gatewayConfigOf(text, file, workingDirectory, environment);
+  const warnings = missingFiles(file, {
+    tls: [tls.certificate, tls.key],
+    registry: [registry.ca, registry.certificate, registry.key, registry.tokenFile],
+    callers: Object.values(callers).map(({ tokenFile }) => tokenFile),
+    remotes: Object.values(remotes).flatMap(({ ca, tokenFile }) => [ca, tokenFile]),
+    services: Object.values(services).flatMap(({ protoFiles }) => protoFiles),
+  });
+  const content = `configuration of a gateway for ${counted(Object.keys(services).length, 'service')}`;
+  return { kind: 'gateway', content, problems: [], warnings };
+}
+
+async function checkSync(
+  text: string,
+  file: string,
+  { environment, workingDirectory }: Surroundings,
+): Promise<Checked> {
+  const { syncConfigOf } = await import('../../sync/config.ts');
+  const { registries } = syncConfigOf(text, file, workingDirectory, environment);
+  const warnings = registries.flatMap(({ ca, certificate, key, name, passwordFile, tokenFile }) =>
+    missingFiles(file, { [`registries.${name}`]: [ca, certificate, key, passwordFile, tokenFile] }),
+  );
+  const content = `configuration of a sync with ${registries.map(({ name }) => name).join(', ')}`;
+  return { kind: 'sync', content, problems: [], warnings };
 }
 
 async function checkInstances(declared: readonly Declared[]): Promise<Checked> {

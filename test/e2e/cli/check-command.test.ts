@@ -116,8 +116,23 @@ describe('rollcall check', () => {
       exitCode: 0,
       stdout: expect.stringMatching(/^-: well/),
     });
-    const { exitCode, stdout } = await cliWith('services: {}\n', 'check', '-');
+    const { exitCode, stdout } = await cliWith('volumes: {}\n', 'check', '-');
     expect([exitCode, stdout]).toEqual([exitCodes.usage, expect.stringMatching(/^-: is for neither/)]);
+  });
+
+  it.each([
+    ['gateway', 'listen: 127.0.0.1:7404\nservices: {web: {}}\ncallers: {shop: {tokenFile: absent}}\n', 'callers'],
+    [
+      'sync',
+      'metrics: ""\nregistries: {old: {kind: consul, url: "http://127.0.0.1:8500", tokenFile: absent}}\n',
+      'registries.old',
+    ],
+  ])('checks the configuration of a %s', async (kind, text, field) => {
+    const warnings = [{ field, message: expect.stringContaining('absent does not exist') }];
+    const valid = await checked(fileOf('valid.yaml', text), join(root, `cluster-configs/${kind}.yaml`));
+    expect(valid).toMatchObject({ exitCode: 0, files: [{ kind, warnings }, { kind }] });
+    const invalid = await checked(fileOf('invalid.yaml', `colour: red\n${text}`));
+    expect(invalid).toMatchObject({ exitCode: exitCodes.usage, files: [{ kind, problems: [{ line: 1 }] }] });
   });
 
   it('works as a program', () => {
