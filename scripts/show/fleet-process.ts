@@ -40,7 +40,7 @@ export class FleetProcess {
   /** The member that took its registration; empty before. */
   member = '';
   registerMs = 0;
-  /** When its last acknowledged renewal was heard of, by performance.now(). */
+  /** When its registration or last renewal was reported, by performance.now(). */
   renewedAtMs = 0;
   /** What it said went wrong; empty while nothing did. */
   failure = '';
@@ -111,6 +111,7 @@ export class FleetProcess {
         this.incarnation = report.incarnation;
         this.member = report.member;
         this.registerMs = report.durationMs;
+        this.renewedAtMs = performance.now();
         return;
       case 'renewed':
         this.renewedAtMs = performance.now();

@@ -39,11 +39,13 @@ class Registration {
   readonly #client = new RollcallClient({ servers, callTimeoutMs: patienceMs });
   readonly #port: number;
   readonly #keeper = this.#client.keepAlive({
-    onLost: () => void this.register(true).catch(fail),
-    onRenewed: () => report({ event: 'renewed' }),
+    onLost: () => this.#lost(),
+    onRenewed: (leaseId) => this.#renewed(leaseId),
     onTrouble: ({ reason, message }) => void process.stderr.write(`renewal: ${reason}: ${message}\n`),
   });
   #incarnation = 0;
+  /** The registry has promised the lease until then, by performance.now(). */
+  #validUntilMs = 0;
   #closing = false;
 
   constructor(port: number) {
@@ -52,8 +54,7 @@ class Registration {
 
   /**
    * @param again The lease has ended although this process lives, e.g. since the machine slept. Whoever has taken the
-   * id
-   *   meanwhile keeps it.
+   *   id meanwhile keeps it.
    */
   async register(again: boolean): Promise<void> {
     if (this.#closing) return;
@@ -70,8 +71,21 @@ class Registration {
       ifAbsent: again,
     });
     this.#incarnation = incarnation;
+    this.#validUntilMs = startMs + ttlMs;
     this.#keeper.add(leaseId);
     report({ event: 'registered', member: header.member, incarnation, durationMs: performance.now() - startMs });
+  }
+
+  #renewed(leaseId: number): void {
+    this.#validUntilMs = performance.now() + (this.#keeper.remainingMs(leaseId) ?? 0);
+    report({ event: 'renewed' });
+  }
+
+  /** A lease rightly expires if the machine stalls for its time to live. Only an earlier end is a wrong outcome. */
+  #lost(): void {
+    const earlyMs = Math.floor(this.#validUntilMs - performance.now());
+    if (earlyMs > 0) fail(new Error(`its lease ended ${earlyMs} ms early`));
+    this.register(true).catch(fail);
   }
 
   async close(): Promise<void> {

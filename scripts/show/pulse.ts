@@ -9,7 +9,8 @@ export interface Beat {
   readonly member: string;
 }
 
-const pulseTtlMs = 10_000;
+/** The lease is not renewed, so it must outlast the slowest election. */
+const pulseTtlMs = 3_600_000;
 const pauseMs = 10;
 
 /**

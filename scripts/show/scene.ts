@@ -56,14 +56,16 @@ export function assertWell(service: FleetProcess): void {
 
 /**
  * Resolves once a linearizable answer holds exactly the instances of the running fleet, with how long that last call
- * took. What a former run left behind goes when its lease ends.
+ * took. What a former run left behind goes when its lease ends. Instances that the user has registered are ignored.
  */
 export async function discoverExactly(scene: Scene, service: string): Promise<DiscoveredFleet> {
   const expected = scene.stage.fleet.filter((each) => each.service === service).sort(byId);
   let seen: readonly string[] = [];
   const look = async (): Promise<DiscoveredFleet | undefined> => {
+    for (const each of expected) assertWell(each);
     const startMs = performance.now();
-    const { instances, header } = await scene.client.discover({ service });
+    const { instances: all, header } = await scene.client.discover({ service });
+    const instances = all.filter(({ metadata }) => 'pid' in metadata);
     const durationMs = performance.now() - startMs;
     seen = instances.map(({ id, incarnation }) => `${id}@${incarnation}`);
     const wanted = expected.map(({ id, incarnation }) => `${id}@${incarnation}`);

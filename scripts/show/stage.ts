@@ -1,7 +1,7 @@
 import { type MemberPlan, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
 import { FleetProcess } from './fleet-process.ts';
 import type { Home } from './home.ts';
-import { isAlive, type RunProcess, removeRunRecord, writeRunRecord } from './run-record.ts';
+import { isAlive, type RunProcess, removeRunRecord, survivors, writeRunRecord } from './run-record.ts';
 
 export interface StageOptions {
   readonly home: Home;
@@ -99,7 +99,8 @@ export class Stage {
   async stopMembers(): Promise<readonly RunProcess[]> {
     this.#closing = true;
     await this.cluster.stop(memberGraceMs);
-    const left = this.#started.filter(({ pid }) => isAlive(pid));
+    // Another program may have got the id of a process that has ended.
+    const left = survivors({ pid: process.pid, processes: this.#started }).processes;
     if (left.length === 0) removeRunRecord(this.#options.home.recordFile);
     return left;
   }
