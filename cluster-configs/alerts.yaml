@@ -47,6 +47,11 @@ groups:
         expr: increase(rollcall_other_cluster_heard_total[5m]) > 2
         labels: { severity: critical }
         annotations: { summary: "A cluster and the one that replaced it both run, says {{ $labels.instance }}." }
+      - alert: RollcallRemoteFails
+        expr: rollcall_remotes_troubled > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} gets no updates from another cluster. `rollcall remote list` says why." }
       - alert: RollcallWritesLimited
         expr: rollcall_writes_limited == 1
         labels: { severity: critical }

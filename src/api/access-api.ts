@@ -58,7 +58,15 @@ export class ReplicatedAccessApi implements AccessApi {
   async whoAmI({ right }: WhoAmIRequest, { actor, expiresMs = 0, problem }: Caller): Promise<WhoAmIAnswer> {
     await this.#replica.readBarrier();
     const allowed = right !== undefined && this.#access.may(actor, right.verb, right.name, right.kind);
-    return { actor, expiresMs, enforcement: this.#access.enforcement, allowed, problem: problem?.message ?? '' };
+    const { clusterId } = this.#replica;
+    return {
+      clusterId,
+      actor,
+      expiresMs,
+      enforcement: this.#access.enforcement,
+      allowed,
+      problem: problem?.message ?? '',
+    };
   }
 
   async listRoles(caller: Caller): ReturnType<AccessApi['listRoles']> {

@@ -57,12 +57,17 @@ export function parseListRemotes(bytes: Uint8Array): void {
 function checkedCa(ca: string): string {
   checkBytesMax('ca', ca, apiBounds.remoteCaBytesMax);
   try {
-    const certificates = pemParts(ca).map((part) => new X509Certificate(part).toString());
-    if (ca === '' || certificates.length > 0) return certificates.join('');
+    const certificates = pemParts(ca).map((part) => new X509Certificate(part));
+    // The parser accepts dates that do not exist.
+    const dates = certificates.flatMap(({ validFrom, validTo }) => [Date.parse(validFrom), Date.parse(validTo)]);
+    if (ca === '' || (certificates.length > 0 && !dates.includes(Number.NaN))) return certificates.join('');
   } catch {
     // The error below says what is wanted.
   }
-  throw invalidField('ca', 'must be certificates as PEM, and nothing else; give the ca.crt of that cluster');
+  throw invalidField(
+    'ca',
+    'must be certificates as PEM with valid dates, and nothing else; give the ca.crt of that cluster',
+  );
 }
 
 export function parseListPolicies(bytes: Uint8Array): ListPoliciesRequest {

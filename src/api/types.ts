@@ -411,6 +411,7 @@ export interface WhoAmIRequest {
 }
 
 export interface WhoAmIAnswer {
+  readonly clusterId: string;
   readonly actor: string;
   /** Unix ms; 0: never. */
   readonly expiresMs: number;

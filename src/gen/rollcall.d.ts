@@ -3515,6 +3515,9 @@ export namespace rollcall {
             /** WhoAmIResponse problem. */
             problem: string;
 
+            /** WhoAmIResponse clusterId. */
+            clusterId: string;
+
             /**
              * Creates a new WhoAmIResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -3561,6 +3564,9 @@ export namespace rollcall {
 
                 /** WhoAmIResponse problem */
                 problem?: (string|null);
+
+                /** WhoAmIResponse clusterId */
+                clusterId?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

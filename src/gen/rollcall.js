@@ -4899,6 +4899,7 @@ export const rollcall = $root.rollcall = (() => {
             WhoAmIResponse.prototype.enforcement = 0;
             WhoAmIResponse.prototype.allowed = false;
             WhoAmIResponse.prototype.problem = "";
+            WhoAmIResponse.prototype.clusterId = "";
 
             WhoAmIResponse.create = function(properties) {
                 return new WhoAmIResponse(properties);
@@ -4921,6 +4922,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(32).bool(message.allowed);
                 if (message.problem != null && $Object.hasOwnProperty.call(message, "problem") && message.problem !== "")
                     writer.uint32(42).string(message.problem);
+                if (message.clusterId != null && $Object.hasOwnProperty.call(message, "clusterId") && message.clusterId !== "")
+                    writer.uint32(50).string(message.clusterId);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -4997,6 +5000,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.problem = value;
                             else
                                 delete message.problem;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.clusterId = value;
+                            else
+                                delete message.clusterId;
                             continue;
                         }
                     }

@@ -6,13 +6,13 @@ import { enforcements, type ListedToken, verbs } from '../state-machine/access-t
 const writer = new WireWriter();
 const ruleFields = { service: 2, key: 3, lock: 4 } as const;
 
-export function renderWhoAmI({ actor, expiresMs, enforcement, allowed, problem }: WhoAmIAnswer): Uint8Array {
+export function renderWhoAmI({ actor, expiresMs, enforcement, allowed, problem, clusterId }: WhoAmIAnswer): Uint8Array {
   writer.reset();
   writer
     .string(1, actor)
     .uint(2, expiresMs)
     .uint(3, enforcements.indexOf(enforcement) + 1);
-  return writer.bool(4, allowed).string(5, problem).finish();
+  return writer.bool(4, allowed).string(5, problem).string(6, clusterId).finish();
 }
 
 export function renderRoles({ roles, enforcement }: Awaited<ReturnType<AccessApi['listRoles']>>): Uint8Array {

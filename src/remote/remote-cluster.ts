@@ -6,7 +6,7 @@ import { rollcall } from '../gen/rollcall.js';
 import type { ServiceName } from '../state-machine/interfaces.ts';
 import { remoteBounds } from './bounds.ts';
 import { RemoteCopy } from './remote-copy.ts';
-import { type LineListener, type LineOptions, RemoteLine, textOf } from './remote-line.ts';
+import { type LineListener, type LineOptions, ownClusterProblem, RemoteLine, textOf } from './remote-line.ts';
 
 interface Followed {
   readonly copy: RemoteCopy;
@@ -80,12 +80,17 @@ export class RemoteCluster implements LineListener {
     const troubled = all.find(({ problem }) => problem !== '');
     const ofService = troubled === undefined ? '' : `${serviceTarget(troubled.copy.name)}: ${troubled.problem}`;
     const services = all.map(({ copy }) => copy.name);
-    return { ...this.#line.known, clusterId: this.#clusterId, problem: this.#line.problem || ofService, services };
+    const clusterId = this.#line.clusterId || this.#clusterId;
+    return { ...this.#line.known, clusterId, problem: this.#line.problem || ofService, services };
   }
 
   close(): void {
     this.#line.close();
     for (const followed of this.#followed.values()) this.#tell(followed);
+  }
+
+  isOwn(clusterId: string): boolean {
+    return clusterId !== '' && clusterId === this.#ownId();
   }
 
   isFollowing(): boolean {
@@ -123,7 +128,7 @@ export class RemoteCluster implements LineListener {
       if (errorReason === 'NOT_SERVING') return this.#line.fail(errorMessage);
       return this.#refuse(followed, textOf({ message: errorMessage || 'it has ended the watch' }));
     }
-    if (header?.clusterId === this.#ownId()) return this.#refuse(followed, 'its servers are members of this cluster');
+    if (this.isOwn(header?.clusterId ?? '')) return this.#refuse(followed, ownClusterProblem);
     let hasChanged: boolean;
     try {
       hasChanged = this.#counted(followed, (copy) => copy.take(response));

@@ -8,6 +8,7 @@ import { remoteBounds } from './bounds.ts';
 const { v1 } = rollcall;
 
 export interface LineListener {
+  isOwn(clusterId: string): boolean;
   /** Whether it needs the stream of watches. */
   isFollowing(): boolean;
   /** There is a new stream, without a watch. */
@@ -25,6 +26,7 @@ export interface LineOptions {
   readonly listener: LineListener;
 }
 
+export const ownClusterProblem = 'its servers are members of this cluster';
 /** What a cluster says is shown to people. */
 const textLengthMax = 300;
 const pauseMs = 250;
@@ -40,6 +42,8 @@ export class RemoteLine {
   heardMs = Number.NEGATIVE_INFINITY;
   /** Who this member is there. */
   known = { identity: '', tokenExpiresMs: 0 };
+  /** Of the member that responded last; '': unknown. */
+  clusterId = '';
   readonly #options: LineOptions;
   #at = 0;
   #channel: Channel | undefined;
@@ -105,8 +109,10 @@ export class RemoteLine {
     try {
       this.#channel = channel ??= await connect(servers[this.#at] ?? '');
       if (this.#isClosed) return this.#drop();
-      const { expiresMs, identity, problem } = v1.WhoAmIResponse.decode(await this.#whoAmI(channel));
+      const { clusterId, expiresMs, identity, problem } = v1.WhoAmIResponse.decode(await this.#whoAmI(channel));
       if (channel !== this.#channel) return;
+      this.clusterId = /^[0-9a-f]{32}$/.test(clusterId) ? clusterId : '';
+      if (listener.isOwn(this.clusterId)) throw new Error(ownClusterProblem);
       if (problem !== '') throw new Error(problem);
       this.known = {
         identity: shortened(identity),

@@ -24,6 +24,8 @@ interface Known {
   readonly cluster: RemoteCluster;
 }
 
+const corruptCa = 'its CA certificate is corrupt; repeat `rollcall remote add` with a valid --remote-ca';
+
 /** The other clusters, as the replicated records name them. */
 export class Remotes implements RemoteSource {
   readonly #options: RemotesOptions;
@@ -53,9 +55,12 @@ export class Remotes implements RemoteSource {
 
   reports(): RemoteReport[] {
     return [...this.#known].map(([name, { cluster, record }]) => {
-      const ends = pemParts(record.ca).map((part) => Date.parse(new X509Certificate(part).validTo));
+      const dates = pemParts(record.ca).map(expiryOf);
+      const ends = dates.filter((ms) => !Number.isNaN(ms));
+      const report = cluster.report();
+      const problem = ends.length < dates.length ? corruptCa : report.problem;
       const caExpiresMs = ends.length === 0 ? 0 : Math.max(1, ...ends);
-      return { name, servers: record.servers, gateway: record.gateway, caExpiresMs, ...cluster.report() };
+      return { name, servers: record.servers, gateway: record.gateway, caExpiresMs, ...report, problem };
     });
   }
 
@@ -101,5 +106,14 @@ export class Remotes implements RemoteSource {
     const isThere = (error: NodeJS.ErrnoException): boolean => error.code !== 'ENOENT';
     const hasToken = tokenDirectory !== '' && (await access(file).then(() => true, isThere));
     return channelWith(address, ca === '' ? undefined : { ca }, hasToken ? file : undefined);
+  }
+}
+
+/** NaN for a corrupt certificate, which an earlier version may have stored. */
+function expiryOf(pem: string): number {
+  try {
+    return Date.parse(new X509Certificate(pem).validTo);
+  } catch {
+    return Number.NaN;
   }
 }

@@ -5,8 +5,10 @@ import type { Command } from 'commander';
 import { printable } from '../../base/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import type { RemoteReport } from '../../client/traffic/remote-types.ts';
 import type { PolicySet } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 import { unreadFile } from '../given-file.ts';
 import { tableLines } from '../output/output.ts';
 import { fallbackLines, remoteTroubles } from '../output/remote-text.ts';
@@ -50,8 +52,11 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
       const context = contextOf(command, io);
       const ca = remoteCa === undefined ? undefined : await textOf(remoteCa, io);
       await withAnswers(context, async (client) => {
-        await tell(context, name, 'named', await client.setRemote(name, { servers, ca, gateway }, { reason }));
-        if (context.output.format === 'table') await tellContact(client, context, name);
+        const set = await client.setRemote(name, { servers, ca, gateway }, { reason });
+        const contact = await firstContact(client, name);
+        if (contact?.clusterId === set.header.clusterId) await rejectOwnCluster(client, name, set);
+        await tell(context, name, 'named', set);
+        if (contact !== undefined && context.output.format === 'table') context.output.message(contactText(contact));
       });
     });
   remote
@@ -103,14 +108,28 @@ async function tell(
 }
 
 /** A member asks a new remote at once, and gives it two seconds. */
-async function tellContact(client: RollcallClient, { output }: CliContext, name: string): Promise<void> {
+async function firstContact(client: RollcallClient, name: string): Promise<RemoteReport | undefined> {
   for (let left = 25; left > 0; left--) {
     await sleep(100);
-    const { identity = '', problem = '' } =
-      (await client.listRemotes()).remotes.find((each) => each.name === name) ?? {};
-    if (problem !== '') return output.message(`${name} does not work yet: ${problem}`);
-    if (identity !== '') return output.message(`${name} answers, and knows this cluster as ${identity}`);
+    const report = (await client.listRemotes()).remotes.find((each) => each.name === name);
+    if (report !== undefined && (report.problem !== '' || report.identity !== '')) return report;
   }
+  return undefined;
+}
+
+function contactText({ identity, name, problem }: RemoteReport): string {
+  return problem === ''
+    ? `${name} answers, and knows this cluster as ${identity}`
+    : `${name} does not work yet: ${problem}`;
+}
+
+/** Only after the write, because the members connect: this command must not send its credentials to another cluster. */
+async function rejectOwnCluster(client: RollcallClient, name: string, { existed }: PolicySet): Promise<never> {
+  // A remote that existed stays, so that callers keep its last instances.
+  if (!existed) await client.setRemote(name, null, { reason: 'its servers are members of this cluster' });
+  const outcome = existed ? `${name} gets no updates until you correct them` : `${name} was not added`;
+  const hint = 'repeat the command with the addresses of the other cluster';
+  throw new CliError(exitCodes.usage, `--servers: these are members of this cluster; ${outcome}`, hint);
 }
 
 async function list(client: RollcallClient, { output }: CliContext): Promise<void> {

@@ -115,6 +115,7 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     { [`rollcall_other_cluster_heard_total{${a}}`]: '0+1x60' },
     ['RollcallTwoClusters'],
   ],
+  ['another cluster is unreachable', { [`rollcall_remotes_troubled{${a}}`]: '1x60' }, ['RollcallRemoteFails']],
   ['too few disks have room', { [`rollcall_writes_limited{${a}}`]: '1x60' }, ['RollcallWritesLimited']],
   ['backups fail', { [`rollcall_backup_timestamp_seconds{${a}}`]: '0x60' }, ['RollcallBackupOverdue']],
   [
