@@ -25,6 +25,7 @@ and checks what everybody was told. Ends with 0 where no promise was broken and
 enough runs count.
 
   --minutes N       how long in all (default 5; at least one run is made)
+  --runs N          exactly N runs, however long they take; instead of --minutes
   --members LIST    sizes of clusters, in turn (default 3,5)
   --faults LIST     of those below, or the beginning of their names (default all)
   --per-run N       faults one after the other in one cluster (default 4)
@@ -32,8 +33,6 @@ enough runs count.
   --place NAME      containers, namespaces or processes (default: the first of
                     these that works here)
   --rate N          operations that clients begin in a second (default 250)
-  --rate-min N      a run with less that succeed before a fault is void
-                    (default 100; lower it on a machine that is busy)
   --void-max N      per cent of the runs that may be void; one must count in any
                     case (default 5)
   --planted LIST    builds members with these faults of test/kit/simulator/mutants, one
@@ -48,14 +47,14 @@ ${list}
 
 const { values } = readOptions({
   options: {
-    minutes: { type: 'string', default: '5' },
+    minutes: { type: 'string' },
+    runs: { type: 'string' },
     members: { type: 'string', default: '3,5' },
     faults: { type: 'string', default: '' },
     'per-run': { type: 'string', default: '4' },
     seed: { type: 'string', default: '1' },
     place: { type: 'string', default: 'auto' },
     rate: { type: 'string', default: '250' },
-    'rate-min': { type: 'string', default: '100' },
     'void-max': { type: 'string', default: '5' },
     report: { type: 'string', default: '.rollcall/chaos' },
     planted: { type: 'string' },
@@ -65,12 +64,13 @@ const { values } = readOptions({
 
 // Before anything is built.
 const voidShareMax = wholeOption('void-max', values['void-max']) / 100;
-const minutes = positiveOption('minutes', values.minutes);
+if (values.runs !== undefined && values.minutes !== undefined) refuse('give either --runs or --minutes');
+const minutes = values.runs === undefined ? positiveOption('minutes', values.minutes ?? '5') : Infinity;
 const settings = {
   seed: wholeOption('seed', values.seed),
   faultsPerRun: wholeOption('per-run', values['per-run'], 1),
   actionsPerSecond: wholeOption('rate', values.rate, 1),
-  rateMin: wholeOption('rate-min', values['rate-min'], 1),
+  runsMax: values.runs === undefined ? Infinity : wholeOption('runs', values.runs, 1),
 };
 
 function say(line: string): void {

@@ -8,13 +8,12 @@ import { root } from '../../kit/project/project.ts';
 const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0;
 
 const runMsMax = 280_000;
-const runsMax = 3;
 
 function runChaos(): SpawnSyncReturns<string> {
   const report = mkdtempSync(join(tmpdir(), 'rollcall-chaos-report-'));
   const script = ['-Urm', process.execPath, '--import', 'tsx', join(root, 'scripts/chaos.ts'), '--place', 'processes'];
-  const faults = ['--faults', 'disks-full,failing-disk', '--members', '3', '--minutes', '1'];
-  const load = ['--rate', '100', '--rate-min', '10', '--report', report];
+  const faults = ['--faults', 'disks-full,failing-disk', '--members', '3', '--runs', '1', '--per-run', '2'];
+  const load = ['--rate', '100', '--report', report];
   try {
     return spawnSync('unshare', [...script, ...faults, ...load], { cwd: root, encoding: 'utf8', timeout: runMsMax });
   } finally {
@@ -22,18 +21,12 @@ function runChaos(): SpawnSyncReturns<string> {
   }
 }
 
-/** Other tests can take so much processor time that the clients stay below `--rate-min`. Such a run shows nothing. */
-function wasStarved({ stdout, stderr }: SpawnSyncReturns<string>): boolean {
-  return stderr === '' && /VOID: \d+ operations a second[^]*^NOT GOOD: \d+ runs, 0 violations/m.test(stdout);
-}
-
 // docs/CHAOS.md has the command for more of it.
 it('members survive a full and a failing disk, and lose nothing that was acknowledged', {
-  timeout: runsMax * runMsMax + 10_000,
+  timeout: runMsMax + 10_000,
 }, (context) => {
   if (!canMount) context.skip('needs a mount namespace of its own: unshare -Urm');
-  let run = runChaos();
-  for (let runs = 1; runs < runsMax && wasStarved(run); runs++) run = runChaos();
+  const run = runChaos();
   expect(run.stderr).toBe('');
   // Checked first, because the list of failed tests shows only the first 400 characters of a cause.
   expect(run.stdout.match(/(VOID|VIOLATION of \S+): .*/g)?.join('\n') ?? '').toBe('');

@@ -69,7 +69,7 @@ export function verdictLine(summary: Summary): string {
   if (undecided > 0) parts.push(`no order decided in ${undecided}`);
   if (!isGood && violations === 0) {
     const hint = 'No promise was broken, but too few runs count: see VOID above; on a slow or busy machine try';
-    return `NOT GOOD: ${parts.join(', ')}\n${hint} --rate-min 40`;
+    return `NOT GOOD: ${parts.join(', ')}\n${hint} --rate 100`;
   }
   return `${isGood ? 'GOOD' : 'NOT GOOD'}: ${parts.join(', ')}`;
 }

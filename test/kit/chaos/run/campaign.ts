@@ -30,7 +30,8 @@ export interface CampaignOptions {
   readonly faults: readonly Fault[];
   readonly faultsPerRun: number;
   readonly actionsPerSecond: number;
-  readonly rateMin: number;
+  /** Void runs count too. */
+  readonly runsMax: number;
   /** On the clock of performance.now(): no run begins that would end much later. */
   readonly untilMs: number;
   readonly shim: string | undefined;
@@ -46,13 +47,13 @@ export interface CampaignOptions {
   readonly onResult: (result: RunResult) => boolean;
 }
 
-/** Runs one after the other, each with a new cluster, until the time is over. At least one, where not interrupted. */
+/** Runs one after the other, each with a new cluster, up to `untilMs` or `runsMax`. At least one, unless interrupted. */
 export async function runCampaign(options: CampaignOptions): Promise<readonly RunResult[]> {
   const results: RunResult[] = [];
   const deck = new FaultDeck(options.faults, options.seed);
   const sizes = options.members.filter((size) => options.faults.some(({ membersMin = 3 }) => membersMin <= size));
   let notBegun = 0;
-  while (!options.isInterrupted()) {
+  while (results.length < options.runsMax && !options.isInterrupted()) {
     const number = results.length;
     const members = sizes[number % sizes.length];
     if (members === undefined) throw new Error('none of these faults can be done to so few members');
@@ -71,7 +72,7 @@ export async function runCampaign(options: CampaignOptions): Promise<readonly Ru
 }
 
 async function runOnce(
-  { actionsPerSecond, isInterrupted, logsDirectory, makePlace, onPlace, onProgress, rateMin, shim }: CampaignOptions,
+  { actionsPerSecond, isInterrupted, logsDirectory, makePlace, onPlace, onProgress, shim }: CampaignOptions,
   seed: number,
   members: number,
   faults: readonly Fault[],
@@ -93,7 +94,7 @@ async function runOnce(
     });
     onPlace?.(place);
     const tell = (line: string): void => onProgress(`  ${line}`);
-    const run = new ChaosRun({ plan, faults, place, directory, rateMin, isInterrupted, onProgress: tell });
+    const run = new ChaosRun({ plan, faults, place, directory, isInterrupted, onProgress: tell });
     result = await run.run();
   } catch (error) {
     // The runs before it count, and so may those behind it.

@@ -21,7 +21,9 @@ import type { FaultResult, RunPlan, RunResult } from './types.ts';
 import { type Usage, usageOf } from './usage.ts';
 
 const rateWindowMs = 2_000;
-const rateWaitMsMax = 15_000;
+/** Operations that must succeed before each fault. A count, not a rate: a slow machine only takes longer. */
+const warmOperations = 200;
+const warmMsMax = 60_000;
 const formMsMax = 90_000;
 const recoveryMsMax = 30_000;
 /** Every call has an answer or has run out of time by then. */
@@ -54,8 +56,6 @@ export interface ChaosRunOptions {
   readonly place: Place;
   /** For the copy of the log; emptied at the end. */
   readonly directory: string;
-  /** Operations that succeed in a second: with less before a fault the run says nothing of it, and is void. */
-  readonly rateMin: number;
   /** Asked between two faults: the others are left out, and what was done is judged. Default: never. */
   readonly isInterrupted?: () => boolean;
   readonly onProgress: (line: string) => void;
@@ -202,10 +202,9 @@ export class ChaosRun {
   }
 
   async #inject(fault: Fault): Promise<void> {
-    const { rateMin } = this.#options;
     const rateBefore = await this.#warm();
-    if (rateBefore < rateMin) {
-      this.#voidBecause = `${rateBefore} operations a second before ${fault.name}, at least ${rateMin} are needed`;
+    if (rateBefore === undefined) {
+      this.#voidBecause = `fewer than ${warmOperations} operations succeeded in ${warmMsMax} ms before ${fault.name}`;
       return;
     }
     const { onProgress } = this.#options;
@@ -265,15 +264,15 @@ export class ChaosRun {
     }
   }
 
-  /** Resolves with the rate once there is enough of it, or when the wait is over. */
-  async #warm(): Promise<number> {
+  /** Resolves with the current rate once enough operations have succeeded, or with undefined if they do not. */
+  async #warm(): Promise<number | undefined> {
     const startMs = this.#world.monotonicMs();
     for (;;) {
       await this.#world.sleep(250);
       const nowMs = this.#world.monotonicMs();
-      const rate = Math.round(this.#pace.rate(nowMs - rateWindowMs, nowMs));
-      if (nowMs - startMs > rateWaitMsMax) return rate;
-      if (nowMs - startMs >= rateWindowMs && rate >= this.#options.rateMin) return rate;
+      const isWarm = nowMs - startMs >= rateWindowMs && this.#pace.succeeded(startMs, nowMs) >= warmOperations;
+      if (isWarm) return Math.round(this.#pace.rate(nowMs - rateWindowMs, nowMs));
+      if (nowMs - startMs > warmMsMax) return undefined;
     }
   }
 

@@ -36,6 +36,11 @@ export class Pace {
     return (this.#sum('ok', fromMs, toMs) * 1_000) / Math.max(1, toMs - fromMs);
   }
 
+  /** How many operations succeeded in [fromMs, toMs). */
+  succeeded(fromMs: number, toMs: number): number {
+    return this.#sum('ok', fromMs, toMs);
+  }
+
   /** How many operations clients began in [fromMs, toMs), to a tenth of a second. */
   begun(fromMs: number, toMs: number): number {
     return this.#sum('begun', fromMs, toMs);

@@ -12,7 +12,7 @@ function campaign(error: Error, fields: Partial<CampaignOptions> = {}) {
     faults: allFaults,
     faultsPerRun: 2,
     actionsPerSecond: 1,
-    rateMin: 1,
+    runsMax: Number.POSITIVE_INFINITY,
     untilMs: Number.POSITIVE_INFINITY,
     shim: undefined,
     makePlace: () => Promise.reject(error),
@@ -37,6 +37,11 @@ describe('a campaign', () => {
   it('takes members that do not form a cluster in time for a broken promise', async () => {
     const [result] = await campaign(new WaitedInVain('no leader'), { onResult: () => true }).results;
     expect(result).toMatchObject({ voidBecause: '', violations: [{ checker: 'formation', text: 'no leader' }] });
+  });
+
+  it('stops after the given number of runs, even if they are void', async () => {
+    const results = await campaign(new Error('no room'), { runsMax: 2 }).results;
+    expect(results.map(({ plan }) => plan.faults.length)).toEqual([2, 2]);
   });
 
   it('begins no run once it is interrupted', async () => {
