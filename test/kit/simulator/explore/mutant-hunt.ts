@@ -67,14 +67,18 @@ export async function huntMutants({ names, timeMs, say }: MutantsOptions): Promi
   say('| fault | seconds | found in | by |');
   say('|---|---:|---|---|');
   let missed = 0;
-  for (const name of chosen) {
-    const startMs = Date.now();
-    const found = await huntOne(name, timeMs);
-    const seconds = ((Date.now() - startMs) / 1000).toFixed(1);
-    const [, where, what] = /BREACH in ([^:]+): (.*)/.exec(found) ?? [];
-    if (where === undefined) missed += 1;
-    say(`| ${name} | ${seconds} | ${where ?? 'NOT FOUND'} | ${what ?? ''} |`);
-  }
+  const queue = chosen.values();
+  const lane = async (): Promise<void> => {
+    for (const name of queue) {
+      const startMs = Date.now();
+      const found = await huntOne(name, timeMs);
+      const seconds = ((Date.now() - startMs) / 1000).toFixed(1);
+      const [, where, what] = /BREACH in ([^:]+): (.*)/.exec(found) ?? [];
+      if (where === undefined) missed += 1;
+      say(`| ${name} | ${seconds} | ${where ?? 'NOT FOUND'} | ${what ?? ''} |`);
+    }
+  };
+  await Promise.all([lane(), lane()]);
   say(`${chosen.length - missed} of ${chosen.length} found`);
   return missed === 0 && chosen.length > 0 ? 0 : 1;
 }

@@ -13,6 +13,8 @@ export interface PlantedBug {
   readonly breaks: string;
   /** What a checker can notice of it. */
   readonly seenBy: string;
+  /** The profile that finds it; undefined: the default one. */
+  readonly profile: string | undefined;
   readonly diff: UnifiedDiff;
 }
 
@@ -45,7 +47,8 @@ export function plantedBug(name: string, text: string): PlantedBug {
     if (found === undefined) throw new Error(`${name}: its head has no line "${label}: ..."`);
     return found.replaceAll(/\s+/g, ' ').trim();
   };
-  return { name, title: part('Title'), breaks: part('Breaks'), seenBy: part('Seen by'), diff };
+  const profile = /^Profile: (\S+)$/m.exec(diff.head)?.[1];
+  return { name, profile, title: part('Title'), breaks: part('Breaks'), seenBy: part('Seen by'), diff };
 }
 
 /** The sources as the bug leaves them, by path. Throws where the bug does not apply to those of `root`. */

@@ -19,6 +19,9 @@ export interface PlantedRunOptions {
   readonly bugs: readonly PlantedBug[];
   readonly minutesEach: number;
   readonly firstSeed: number;
+  /** By name, the seed that last found a bug. Its search begins there instead of at `firstSeed`. */
+  readonly knownSeeds?: Readonly<Record<string, number>>;
+  readonly onResult?: (result: PlantedResult) => void;
   /** Bugs looked for at once. */
   readonly lanes: number;
   /** Another command than scripts/simulate.ts, as a JSON list. */
@@ -32,76 +35,65 @@ export interface PlantedRunOptions {
 const graceMs = seedMsMaxDefault + 60_000;
 
 /**
- * Looks for each bug in a copy of its own; a breach is counted only where the sources without the bug pass the same
+ * Looks for each bug in a copy; a breach is counted only where the sources without the bug pass the same
  * seed. Resolves with one result a bug, in their order.
  */
 export async function runPlantedBugs(options: PlantedRunOptions): Promise<PlantedResult[]> {
-  // Made once: the repository may change while this runs.
-  const sound = new RepositoryCopy(options.root);
+  const { bugs, lanes, say } = options;
+  // One copy for each lane, not for each bug: tsx caches compiled files by their path.
+  const copies = Array.from({ length: Math.min(lanes, bugs.length) }, () => new RepositoryCopy(options.root));
+  const controls: Controls = new Map();
+  const results: PlantedResult[] = [];
+  const queue = bugs.entries();
+  let done = 0;
+  const lane = async (copy: RepositoryCopy): Promise<void> => {
+    for (const [at, bug] of queue) {
+      const result = await runOne(bug, copy, controls, options);
+      results[at] = result;
+      options.onResult?.(result);
+      say(`${++done} of ${bugs.length}: ${bug.name}: ${verdictOf(result)} after ${result.seconds.toFixed(1)} s`);
+    }
+  };
   try {
-    return await runInLanes(sound, options);
+    await Promise.all(copies.map(lane));
+    return results;
   } finally {
-    sound.remove();
+    for (const copy of copies) copy.remove();
   }
 }
 
-async function runInLanes(sound: RepositoryCopy, options: PlantedRunOptions): Promise<PlantedResult[]> {
-  const { bugs, lanes, say } = options;
-  const results: (PlantedResult | undefined)[] = bugs.map(() => undefined);
-  let next = 0;
-  let done = 0;
-  const lane = async (): Promise<void> => {
-    for (let at = next++; at < bugs.length; at = next++) {
-      const bug = bugs[at];
-      if (bug === undefined) return;
-      const result = await runOne(bug, sound, options);
-      results[at] = result;
-      done += 1;
-      say(`${done} of ${bugs.length}: ${bug.name}: ${verdictOf(result)} after ${result.seconds.toFixed(1)} s`);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(lanes, bugs.length) }, lane));
-  return results.filter((result) => result !== undefined);
-}
+/** What a seed finds in the unchanged sources. A few seeds find most bugs, so each is checked only once. */
+type Controls = Map<string, Promise<Finding | undefined>>;
 
 async function runOne(
   bug: PlantedBug,
-  sound: RepositoryCopy,
-  { minutesEach, firstSeed, simulator }: PlantedRunOptions,
+  copy: RepositoryCopy,
+  controls: Controls,
+  { minutesEach, firstSeed, knownSeeds, simulator }: PlantedRunOptions,
 ): Promise<PlantedResult> {
   const startMs = performance.now();
-  const limitMs = minutesEach * 60_000 + graceMs;
+  const limits = { directory: copy.directory, limitMs: minutesEach * 60_000 + graceMs };
+  const run = async (command: string[]): Promise<Finding | undefined> =>
+    simulatorFinding(await boundedRun(command, limits));
   let seconds: number | undefined;
   const ended = (): number => (seconds ??= (performance.now() - startMs) / 1000);
-  const copy = new RepositoryCopy(sound.directory);
   try {
     copy.apply(bug.name, bug.diff);
-    const { directory } = copy;
-    const outcome = await boundedRun(simulatorCommand(simulator, minutesEach, firstSeed), { directory, limitMs });
-    const finding = simulatorFinding(outcome);
-    ended();
-    const trouble = finding === undefined ? undefined : await notOfTheBug(sound, finding, simulator, limitMs);
-    return { bug, finding: trouble === undefined ? finding : undefined, trouble, seconds: ended() };
+    const search = simulatorCommand(simulator, minutesEach, knownSeeds?.[bug.name] ?? firstSeed);
+    if (bug.profile !== undefined) search.push('--profile', bug.profile);
+    const finding = await run(search).finally(() => copy.restore());
+    const result = { bug, finding, trouble: undefined, seconds: ended() };
+    if (finding === undefined) return result;
+    const key = `${finding.profile} ${finding.seed}`;
+    if (!controls.has(key)) controls.set(key, run(replayCommand(simulator, finding)));
+    const same = await controls.get(key);
+    if (same === undefined) return result;
+    const trouble = `seed ${finding.seed} breaches (${same.checker}) without the bug as well`;
+    return { ...result, finding: undefined, trouble: `${trouble}; it was found by ${finding.checker}` };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return { bug, finding: undefined, trouble: error.message, seconds: ended() };
-  } finally {
-    copy.remove();
   }
-}
-
-/** Why a breach says nothing of the bug; undefined where it does. */
-async function notOfTheBug(
-  sound: RepositoryCopy,
-  finding: Finding,
-  simulator: string | undefined,
-  limitMs: number,
-): Promise<string | undefined> {
-  const { directory } = sound;
-  const outcome = await boundedRun(replayCommand(simulator, finding), { directory, limitMs });
-  const same = simulatorFinding(outcome);
-  if (same === undefined) return undefined;
-  return `seed ${finding.seed} breaches (${same.checker}) without the bug as well; it was found by ${finding.checker}`;
 }
 
 function verdictOf({ finding, trouble }: PlantedResult): string {

@@ -26,6 +26,8 @@ const copied = [
  */
 export class RepositoryCopy {
   readonly directory: string;
+  /** The text of each file before `apply` changed it. */
+  readonly #originals = new Map<string, string>();
   readonly #onExit = (): void => rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
 
   /** @param root What is copied; default: this repository. */
@@ -42,7 +44,16 @@ export class RepositoryCopy {
   /** Breaks the copy as the diff says. Throws, and changes nothing, where the diff does not fit. */
   apply(name: string, diff: UnifiedDiff): void {
     const changed = applyDiff(name, diff, (path) => (existsSync(this.#at(path)) ? this.read(path) : undefined));
-    for (const [path, text] of changed) this.write(path, text);
+    for (const [path, text] of changed) {
+      if (!this.#originals.has(path)) this.#originals.set(path, this.read(path));
+      this.write(path, text);
+    }
+  }
+
+  /** Undoes every `apply`. */
+  restore(): void {
+    for (const [path, text] of this.#originals) this.write(path, text);
+    this.#originals.clear();
   }
 
   read(path: string): string {

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -74,6 +74,24 @@ describe('runPlantedBugs', () => {
     expect(plantedTable(results)).toContain('1 of 4 found; median none, since too few were found');
     expect(copiesNow()).toEqual(copies);
   });
+});
+
+it('begins at the known seed of a bug, and checks each seed once without a bug', async () => {
+  writeFileSync(join(root, 'src/a.ts'), 'right\n');
+  const log = join(root, 'controls');
+  const logControl = `if (process.argv[1] === '--seed') fs.appendFileSync(${JSON.stringify(log)}, process.argv[2]);`;
+  const results = await runPlantedBugs({
+    bugs: ['a', 'b', 'c'].map((name) => bugOf(name, 'right', 'wrong')),
+    minutesEach: 0.1,
+    firstSeed: 1,
+    knownSeeds: { b: 7 },
+    lanes: 1,
+    simulator: JSON.stringify([process.execPath, '-e', logControl + simulator, '--']),
+    root,
+    say: () => undefined,
+  });
+  expect(results.map(({ finding }) => finding?.seed)).toEqual(['1', '7', '1']);
+  expect(readFileSync(log, 'utf8')).toBe('17');
 });
 
 describe('a breach that the sources have without the bug', () => {
