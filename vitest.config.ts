@@ -1,12 +1,19 @@
+import { basename } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { setExtraAuthoritiesAside } from './test/kit/project/downloads.ts';
 import { effort } from './test/kit/project/effort.ts';
 
-setExtraAuthoritiesAside();
+// No test downloads anything: .ci/install fills npm's cache.
+process.env['npm_config_offline'] = 'true';
+// Only downloads need this file. Reading it slows down each of the thousands of processes that tests start.
+delete process.env['NODE_EXTRA_CA_CERTS'];
 
-function folder(name: string, options: TestProjectInlineConfiguration['test']): TestProjectInlineConfiguration {
-  return { extends: true, test: { name, include: [`test/${name}/**/*.test.ts`], ...options } };
+/** The tests below `test/PATH`, as a project with the folder's name. */
+function folder(path: string, options: TestProjectInlineConfiguration['test']): TestProjectInlineConfiguration {
+  return { extends: true, test: { name: basename(path), include: [`test/${path}/**/*.test.ts`], ...options } };
 }
+
+// Not isolated: loading the same modules for each file takes longer than most tests.
+const inProcess = { isolate: false, setupFiles: ['test/kit/support/fixed-seed.ts'] };
 
 export default defineConfig({
   test: {
@@ -25,10 +32,10 @@ export default defineConfig({
     passWithNoTests: false,
     restoreMocks: true,
     projects: [
-      // Not isolated: loading the same modules for each file takes longer than most tests.
-      folder('unit', { isolate: false }),
-      folder('integration', { isolate: false }),
-      folder('e2e', { globalSetup: ['test/kit/processes/shared-cluster.ts'] }),
+      folder('unit', inProcess),
+      folder('integration', inProcess),
+      folder('e2e/smoke', { globalSetup: ['test/kit/processes/build.ts'] }),
+      folder('e2e', { exclude: ['test/e2e/smoke/**'], globalSetup: ['test/kit/processes/shared-cluster.ts'] }),
       folder('release', { globalSetup: ['test/kit/processes/build.ts'] }),
     ],
   },

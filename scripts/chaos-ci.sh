@@ -4,16 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-missing=()
-for need in dockerd:docker.io debootstrap:debootstrap iptables:iptables; do
-  command -v "${need%%:*}" >/dev/null || missing+=("${need#*:}")
-done
-# A compiler may be there without its headers.
-if ! echo '#include <dlfcn.h>' | cc -E - >/dev/null 2>&1; then missing+=(gcc libc6-dev); fi
-if [ "${#missing[@]}" -gt 0 ]; then
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "${missing[@]}" >/dev/null
-fi
+.ci/install docker
 
 engine=
 log="$(mktemp)"

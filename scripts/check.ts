@@ -22,8 +22,9 @@ function changedPaths(): string[] {
 const tidy = 'test/unit/tidy/tidy.test.ts';
 /** Nearly all tests reach some files, and would take minutes. */
 const testsMax = 60;
-const touched = values.all ? [] : changedTests(readSources(), new Set(changedPaths()));
+const isInProcess = (path: string): boolean => /^test\/(?:unit|integration)\//.test(path);
+const touched = values.all ? [] : changedTests(readSources(), new Set(changedPaths())).filter(isInProcess);
 const tests = values.all ? [] : [tidy, ...touched.slice(0, testsMax)];
-const projects = values.all ? ['--project', 'unit'] : ['--project', 'unit', '--project', 'kit'];
-const name = touched.length > testsMax ? `${testsMax} of ${touched.length} files of unit tests` : 'unit tests';
+const projects = values.all ? ['--project', 'unit'] : ['--project', 'unit', '--project', 'integration'];
+const name = touched.length > testsMax ? `${testsMax} of ${touched.length} test files` : 'tests';
 await runGroups(sourceStages, [testStage(name, ...projects, '--reporter', 'dot', ...tests)]);

@@ -21,11 +21,12 @@ export const sourceStages: readonly Stage[] = [
   { name: 'format', args: [tool('@biomejs/biome/bin/biome'), 'format', '.'] },
   { name: 'types', args: [tool('typescript/bin/tsc'), '--noEmit', '--incremental', '--tsBuildInfoFile', buildInfo] },
   { name: 'types of the page', args: [tool('typescript/bin/tsc'), '--noEmit', '-p', 'ui'] },
+  { name: 'unused files', args: [tool('knip/bin/knip.js'), '--production'] },
 ];
 
 /** Generated files match their sources. */
 export const generatedStages: readonly Stage[] = [
-  { name: 'generated code', args: ['--import', 'tsx', 'scripts/generate.ts', '--check'] },
+  { name: 'generated code', args: ['--import', 'tsx', 'scripts/generate.ts', '--check-hash'] },
   { name: 'reference of the interface', args: ['--import', 'tsx', 'scripts/docs-api.ts', '--check'] },
 ];
 

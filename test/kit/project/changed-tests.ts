@@ -3,8 +3,7 @@ import type { SourceFile } from './source-text.ts';
 
 /**
  * The tests that a change touches, the nearest first: those that changed, or that import what changed, themselves or
- * through shared test code. What a test reaches only through other files of src/ has tests of its own. The tests of
- * shared test code are slow, and left out unless that changed.
+ * through shared test code. What a test reaches only through other files of src/ has tests of its own.
  */
 export function changedTests(files: readonly SourceFile[], changed: ReadonlySet<string>): string[] {
   const importers = new Map<string, string[]>();
@@ -17,8 +16,6 @@ export function changedTests(files: readonly SourceFile[], changed: ReadonlySet<
   const touched = new Set(changed);
   // Grows while it is read: what is added is looked at too.
   for (const path of touched) for (const importer of importers.get(path) ?? []) touched.add(importer);
-  const isKit = (path: string): boolean => path.startsWith('test/kit/');
-  const hasKit = [...changed].some(isKit);
   const present = new Set(files.map(({ path }) => path));
-  return [...touched].filter((path) => path.endsWith('.test.ts') && present.has(path) && (hasKit || !isKit(path)));
+  return [...touched].filter((path) => path.endsWith('.test.ts') && present.has(path));
 }

@@ -9,7 +9,7 @@ const paths = [segmentPath(1), 'hard-state', 'identity', 'log/mark', 'state', 's
 
 /** Points that parts of a member tell of by themselves, as their source names them. */
 function namedIn(file: string): string[] {
-  const text = readFileSync(join(import.meta.dirname, file), 'utf8');
+  const text = readFileSync(join(import.meta.dirname, '../../../kit/simulator/cluster', file), 'utf8');
   return [...text.matchAll(/(?:hit\(|: )'(\w+)'/g)].map(([, name = '']) => name);
 }
 

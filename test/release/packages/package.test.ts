@@ -1,15 +1,14 @@
 // The package as users have it: installed from the tarball or a git URL into a project of their own, with each version
-// of Node that it supports.
+// of Node that it supports. npm works offline here: run `.ci/install packages` first.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { downloadEnvironment } from '../../kit/project/downloads.ts';
-import { root } from '../../kit/project/project.ts';
+import { readText, root } from '../../kit/project/project.ts';
 
-const nodes = ['20.19.5', '22.23.3', '24.9.0'];
+const nodes = readText('test/release/packages/node-versions.txt').trim().split('\n');
 
 const program = `
   const client = new RollcallClient();
@@ -62,7 +61,7 @@ let tarball: string;
 let member: ChildProcess;
 let server: string;
 
-function run(file: string, args: readonly string[], cwd: string, env = downloadEnvironment()): string {
+function run(file: string, args: readonly string[], cwd: string, env = process.env): string {
   const { status, stdout, stderr } = spawnSync(file, args, { cwd, env, encoding: 'utf8' });
   if (status !== 0) throw new Error(`${file} ${args.join(' ')}: ${stdout}${stderr}`);
   return stdout;
@@ -109,7 +108,7 @@ function outputOf(path: string, file: string, version: string): unknown {
 
 it('`npm install --global` gives the command, which reaches a member', () => {
   const prefix = join(folder, 'global');
-  run('npm', ['install', '--global', `./${tarball}`], folder, { ...downloadEnvironment(), npm_config_prefix: prefix });
+  run('npm', ['install', '--global', `./${tarball}`], folder, { ...process.env, npm_config_prefix: prefix });
   expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is well/);
 });
 

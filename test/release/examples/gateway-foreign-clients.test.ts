@@ -10,7 +10,7 @@ import { root } from '../../kit/project/project.ts';
 import { ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 
-const programs = join(root, 'test/release/gateway/clients');
+const programs = join(root, 'test/release/examples/gateway-clients');
 const folder = mkdtempSync(join(tmpdir(), 'rollcall-clients-'));
 /** Compiling gRPC for the first time takes two minutes of two cores. */
 const buildMs = 400_000;

@@ -10,7 +10,7 @@ import { afterEach, expect, it, type TestContext } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 
-const programs = join(root, 'test/release/gateway/clients');
+const programs = join(root, 'test/release/examples/gateway-clients');
 const closing: (() => void)[] = [];
 
 afterEach(() => {

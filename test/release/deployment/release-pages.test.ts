@@ -8,7 +8,6 @@ import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { makeArchive, makeDebianPackage, makeImage } from '../../../scripts/release/archives.ts';
 import { must } from '../../../src/base/assert.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { downloadEnvironment } from '../../kit/project/downloads.ts';
 import { readText, repositoryPaths, root } from '../../kit/project/project.ts';
 import { startEngine } from './docker-engine.ts';
 import { addNode, hasKubernetes, needsKubernetes, startKubernetes } from './kubernetes-cluster.ts';
@@ -40,7 +39,7 @@ beforeAll(async () => {
   symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
   const build = /`(\S+)`, on Linux \| `npm ci && (.+)`/.exec(readText('docs/install.md'));
   const [, made = '', command = ''] = must(build, 'the command that makes the file in install.md');
-  await promisify(execFile)('sh', ['-c', command], { cwd: sources, env: downloadEnvironment() });
+  await promisify(execFile)('sh', ['-c', command], { cwd: sources });
   renameSync(join(sources, made), executable);
   cpSync(join(root, 'cluster-configs'), join(documents, 'cluster-configs'), { recursive: true });
   chmodSync(release.path, 0o755);
