@@ -7,9 +7,22 @@ process.env['npm_config_offline'] = 'true';
 // Only downloads need this file. Reading it slows down each of the thousands of processes that tests start.
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
+// Projects do not extend the root configuration: they would inherit its `maxWorkers` and ignore `--maxWorkers`.
+const common = {
+  pool: 'forks',
+  // The slowest that say nothing themselves take 10 s.
+  testTimeout: effort === 'long' ? 3_600_000 : 120_000,
+  hookTimeout: 120_000,
+  // The default of 1 s would assert a time.
+  expect: { poll: { timeout: 30_000 } },
+  // A forgotten `.only` or a skipped file must never look like a pass.
+  allowOnly: false,
+  restoreMocks: true,
+};
+
 /** The tests below `test/PATH`, as a project with the folder's name. */
 function folder(path: string, options: TestProjectInlineConfiguration['test']): TestProjectInlineConfiguration {
-  return { extends: true, test: { name: basename(path), include: [`test/${path}/**/*.test.ts`], ...options } };
+  return { test: { name: basename(path), include: [`test/${path}/**/*.test.ts`], ...common, ...options } };
 }
 
 // Not isolated: loading the same modules for each file takes longer than most tests.
@@ -17,20 +30,11 @@ const inProcess = { isolate: false, setupFiles: ['test/kit/support/fixed-seed.ts
 
 export default defineConfig({
   test: {
-    pool: 'forks',
     // On two cores: tests of processes wait for two fifths of their time.
     maxWorkers: 3,
-    // The slowest that say nothing themselves take 10 s.
-    testTimeout: effort === 'long' ? 3_600_000 : 120_000,
-    hookTimeout: 120_000,
-    // The default of 1 s would assert a time.
-    expect: { poll: { timeout: 30_000 } },
     teardownTimeout: 5_000,
     reporters: ['default', './test/kit/project/skip-reporter.ts'],
-    // A forgotten `.only` or a skipped file must never look like a pass.
-    allowOnly: false,
     passWithNoTests: false,
-    restoreMocks: true,
     projects: [
       folder('unit', inProcess),
       folder('integration', inProcess),

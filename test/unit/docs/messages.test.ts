@@ -14,7 +14,7 @@ function cellsBehind(page: string, text: string): string[] {
 }
 
 describe('messages', () => {
-  const sources = repositoryPaths().filter((path) => /^(?:src|test\/(?!docs\/)[^/]+)\/.*\.ts$/.test(path));
+  const sources = repositoryPaths().filter((path) => /^(?:src|test\/(?!.*\/docs\/)[^/]+)\/.*\.ts$/.test(path));
   // Texts that go on in the next line of the source, in one piece. What is put together only when it is said stands as
   // a whole in the test that has seen it.
   const said = sources.map((path) => readText(path).replaceAll(/['`"] \+\s+['`"]/g, '')).join('\n');
