@@ -4798,6 +4798,15 @@ export namespace rollcall {
             /** StatusResponse writesLimited. */
             writesLimited: boolean;
 
+            /** StatusResponse awaitedMembers. */
+            awaitedMembers: string[];
+
+            /** StatusResponse splitMembers. */
+            splitMembers: string[];
+
+            /** StatusResponse backupError. */
+            backupError: string;
+
             /**
              * Creates a new StatusResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -4934,6 +4943,15 @@ export namespace rollcall {
 
                 /** StatusResponse writesLimited */
                 writesLimited?: (boolean|null);
+
+                /** StatusResponse awaitedMembers */
+                awaitedMembers?: (string[]|null);
+
+                /** StatusResponse splitMembers */
+                splitMembers?: (string[]|null);
+
+                /** StatusResponse backupError */
+                backupError?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -6481,6 +6481,8 @@ export const rollcall = $root.rollcall = (() => {
 
             const StatusResponse = function (properties) {
                 this.members = [];
+                this.awaitedMembers = [];
+                this.splitMembers = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -6522,6 +6524,9 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.configBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.lastTerm = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.writesLimited = false;
+            StatusResponse.prototype.awaitedMembers = $util.emptyArray;
+            StatusResponse.prototype.splitMembers = $util.emptyArray;
+            StatusResponse.prototype.backupError = "";
 
             StatusResponse.create = function(properties) {
                 return new StatusResponse(properties);
@@ -6605,6 +6610,14 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(272).uint64(message.lastTerm);
                 if (message.writesLimited != null && $Object.hasOwnProperty.call(message, "writesLimited") && message.writesLimited !== false)
                     writer.uint32(280).bool(message.writesLimited);
+                if (message.awaitedMembers != null && message.awaitedMembers.length)
+                    for (let i = 0; i < message.awaitedMembers.length; ++i)
+                        writer.uint32(290).string(message.awaitedMembers[i]);
+                if (message.splitMembers != null && message.splitMembers.length)
+                    for (let i = 0; i < message.splitMembers.length; ++i)
+                        writer.uint32(298).string(message.splitMembers[i]);
+                if (message.backupError != null && $Object.hasOwnProperty.call(message, "backupError") && message.backupError !== "")
+                    writer.uint32(306).string(message.backupError);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -6950,6 +6963,31 @@ export const rollcall = $root.rollcall = (() => {
                                 message.writesLimited = value;
                             else
                                 delete message.writesLimited;
+                            continue;
+                        }
+                    case 36: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.awaitedMembers && message.awaitedMembers.length))
+                                message.awaitedMembers = [];
+                            message.awaitedMembers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 37: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.splitMembers && message.splitMembers.length))
+                                message.splitMembers = [];
+                            message.splitMembers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 38: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.backupError = value;
+                            else
+                                delete message.backupError;
                             continue;
                         }
                     }

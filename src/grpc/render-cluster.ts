@@ -31,6 +31,9 @@ export function renderStatus(status: ClusterStatus): Uint8Array {
     .uint(33, status.configBytes)
     .uint(34, replica.lastTerm)
     .bool(35, replica.writesLimited);
+  for (const id of replica.awaitedMembers) writer.stringPresent(36, id);
+  for (const id of replica.splitMembers) writer.stringPresent(37, id);
+  writer.string(38, replica.backupError);
   return writer.finish();
 }
 

@@ -6,6 +6,7 @@ import type { MembershipRecord } from '../storage/entry-log.ts';
 import type { Identity } from '../storage/directory-identity.ts';
 import type { FormState, PeerAddress } from '../transport/types.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
+import { stillAwaited } from './membership/awaited-members.ts';
 import { clusterGone, form, type FormingOptions, formStateOf } from './membership/forming.ts';
 import { isIdUsed, joinCluster, type JoinOptions, knowsNobody } from './membership/joining.ts';
 import { inOrder, takeIdentity } from './membership/own-identity.ts';
@@ -22,6 +23,7 @@ export class Bootstrap {
   sponsors: readonly PeerAddress[] = [];
   membership: MembershipRecord | undefined;
   #replaces: string | undefined;
+  #expected: readonly MemberId[] = [];
   readonly #options: MemberReplicaOptions;
   readonly #stopAsked: Promise<void>;
   readonly #isOver: () => boolean;
@@ -45,6 +47,9 @@ export class Bootstrap {
   async run(onListening: (peerPort: number) => void): Promise<boolean> {
     this.identity = await takeIdentity(this.#options);
     this.#replaces = await this.#options.storage.replaces.read();
+    if (this.#replaces !== undefined) {
+      this.#expected = (await this.#options.storage.awaitedMembers.read())?.match(/\S+/g) ?? [];
+    }
     // First, since a formed member that listens before it knows its members would report that it has none.
     if (this.identity.phase === 'formed') await this.#recover();
     if (this.#isOver()) return false;
@@ -55,9 +60,18 @@ export class Bootstrap {
     return !this.#isOver();
   }
 
+  /** Voters that have not joined since the cluster was restored on this member. */
+  get awaitedMembers(): readonly MemberId[] {
+    return this.membership === undefined ? [] : stillAwaited(this.#expected, this.membership);
+  }
+
   membershipChanged(membership: MembershipRecord): void {
     this.membership = membership;
     this.#tellForm();
+    if (this.#expected.length === 0 || this.awaitedMembers.length > 0) return;
+    // The restore is complete. A cluster that shrinks later must not wait for these members again.
+    this.#expected = [];
+    this.#options.storage.awaitedMembers.clear().catch((error: unknown) => this.#options.observer.fatal(error));
   }
 
   /** Resolves with false if the member was stopped meanwhile. */

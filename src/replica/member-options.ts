@@ -36,6 +36,8 @@ export interface MemberReplicaOptions {
   /** Feature levels that this build supports. */
   readonly levels: LevelRange;
   readonly createState: () => Registry;
+  /** For the status: why the last scheduled backup failed, or ''. */
+  readonly backupError?: () => string;
   /** Further duties of the leader. Default: none. */
   readonly duties?: (parts: DutyParts) => readonly Duty[];
   /** Default 100: changes are collected for this long before they are written. */

@@ -46,6 +46,7 @@ export class MemberReplica implements Replica {
   #serving: Serving | undefined;
   #freeBytes = 0;
   #removed = false;
+  #splitMembers: readonly MemberId[] = [];
   #askToStop: () => void = () => undefined;
   #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
@@ -211,6 +212,9 @@ export class MemberReplica implements Replica {
       recovered,
       consensus: this.#options.consensus.status(),
       diskFreeBytes: this.#freeBytes,
+      awaitedMembers: this.#bootstrap.awaitedMembers,
+      splitMembers: this.#splitMembers,
+      backupError: this.#options.backupError?.() ?? '',
       uptimeMs: Math.round(this.#options.clock.monotonicMs() - this.#startedMs),
     });
   }
@@ -251,6 +255,8 @@ export class MemberReplica implements Replica {
       clusterId: this.clusterId,
       electionTimeoutMs: this.electionTimeoutMs,
       own: () => this.#bootstrap.formState(),
+      awaited: () => this.#bootstrap.awaitedMembers,
+      onSplit: (members) => (this.#splitMembers = members),
       hasLeader: () => serving.soft.leader !== '',
       isStopping: () => this.#phase !== 'serving',
       onEvent: (event) => this.#options.observer.event(event),

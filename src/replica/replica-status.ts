@@ -7,7 +7,7 @@ import type { Recovered } from './recovery.ts';
 import type { Serving } from './serving/serving.ts';
 import type { ReplicaStatus } from './types.ts';
 
-export interface StatusSources {
+export interface StatusSources extends Pick<ReplicaStatus, 'awaitedMembers' | 'backupError' | 'splitMembers'> {
   readonly memberId: MemberId;
   readonly identity: Identity | undefined;
   readonly levels: LevelRange;
@@ -62,6 +62,9 @@ export function statusOf(sources: StatusSources): ReplicaStatus {
     fenced: serving?.fenced ?? false,
     diskFreeBytes: serving?.fullDisk.freeBytes ?? sources.diskFreeBytes,
     writesLimited: serving?.fullDisk.refusal !== undefined,
+    awaitedMembers: sources.awaitedMembers,
+    splitMembers: sources.splitMembers,
+    backupError: sources.backupError,
     logBytes,
     uptimeMs: sources.uptimeMs,
     peers: peers.map((peer) => ({

@@ -38,7 +38,10 @@ export interface OpenedLog {
 export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' | 'readAhead' | 'openLog'>;
 
 /** What the serving side needs. */
-export type ServingStorage = Pick<ReplicaStorage, 'identity' | 'fence' | 'replaces' | 'openState' | 'space'>;
+export type ServingStorage = Pick<
+  ReplicaStorage,
+  'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'space'
+>;
 
 /**
  * The durable parts of one member, opened in the order that recovery needs. The server uses the real disk, tests use
@@ -50,6 +53,8 @@ export interface ReplicaStorage {
   readonly fence: DiskNote;
   /** The cluster whose state this directory was restored from. */
   readonly replaces: Pick<DiskNote, 'read'>;
+  /** The voters that must still join the cluster that was restored in this directory. */
+  readonly awaitedMembers: Pick<DiskNote, 'clear' | 'read'>;
   readonly space: DiskSpace;
   /** Creates an empty log, hard state and state for a new cluster. Does nothing if they exist and are empty. */
   create(membership: MembershipRecord): Promise<void>;

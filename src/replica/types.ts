@@ -46,6 +46,12 @@ export interface ReplicaStatus {
   readonly diskFreeBytes: number;
   /** This member leads, and refuses writes that need room: too few members have it on their disks. */
   readonly writesLimited: boolean;
+  /** Voters that have not joined since the cluster was restored or recovered on this member. */
+  readonly awaitedMembers: readonly string[];
+  /** Members that run a second cluster after a restore or recovery. */
+  readonly splitMembers: readonly string[];
+  /** Why the last scheduled backup failed; '' if it did not. */
+  readonly backupError: string;
   readonly logBytes: number;
   readonly uptimeMs: number;
   readonly peers: readonly (PeerStatus & { readonly matchIndex: number; readonly replicationState: string })[];

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { StorageError } from '../base/errors.ts';
-import { isVoter, keepsQuorum, type MemberRecord, membersOf } from '../raft/membership.ts';
+import { isVoter, keepsQuorum, type MemberRecord, type Membership, membersOf } from '../raft/membership.ts';
 import { forState } from '../replica/serving/apply-loop.ts';
 import { type EntryName, formatEntryName, UnappliedEntryError } from '../replica/serving/skipped-entries.ts';
 import { baseOf, loadRegistry } from '../replica/recovery.ts';
@@ -16,11 +16,11 @@ import type { FormerState } from './new-cluster.ts';
 /** @throws BackupFileError for a file that is not a whole backup. */
 export async function readBackupState(path: string): Promise<FormerState & { readonly head: BackupHead }> {
   const registry = new RegistryState();
-  const found: { head?: BackupHead; mark?: StateMark } = {};
+  const found: { head?: BackupHead; mark?: StateMark; membership?: Membership } = {};
   const read = (onHead?: Parameters<typeof readBackup>[1]): AsyncIterable<readonly StateChange[]> =>
     readBackup(createReadStream(path, { highWaterMark: chunkBytesMax }), onHead);
-  const pairs = read((head, { mark }) => {
-    Object.assign(found, { head, mark });
+  const pairs = read((head, { mark, membership }) => {
+    Object.assign(found, { head, mark, membership });
     registry.beginLoad(mark);
   });
   for await (const batch of pairs) {
@@ -28,9 +28,11 @@ export async function readBackupState(path: string): Promise<FormerState & { rea
     for (const { key, value } of batch) if (value !== undefined) registry.addLoaded(key, value);
   }
   registry.finishLoad();
-  const { head, mark } = found;
-  if (head === undefined || mark === undefined) throw new Error('a backup was read without its head');
-  return { clusterId: head.clusterId, head, base: baseOf(mark), registry, records: () => read() };
+  const { head, mark, membership } = found;
+  if (head === undefined || mark === undefined || membership === undefined) {
+    throw new Error('a backup was read without its head');
+  }
+  return { clusterId: head.clusterId, head, base: baseOf(mark), membership, registry, records: () => read() };
 }
 
 export interface OwnState extends FormerState {
@@ -91,6 +93,7 @@ export async function withOwnState<R>(
       directoryId,
       base: { index: base.index, term: base.term, hash: base.hash },
       lastWriteMs: lastWrite === undefined ? 0 : decodeBatch(lastWrite.data).wallMs,
+      membership,
       voters: membersOf(membership).filter(({ id }) => isVoter(membership, id)),
       areMajority: (includes) => keepsQuorum(membership, includes),
       registry,

@@ -39,6 +39,7 @@ export async function openServingStorage(options: Omit<MemberStorageOptions, 'se
     identity,
     fence: new DiskNote(disk, 'fenced'),
     replaces: new DiskNote(disk, 'replaces'),
+    awaitedMembers: new DiskNote(disk, 'awaited-members'),
     openState: (damaged) => openStateDirectory({ disk, engine, damaged: damaged ?? 'refuse' }),
     space: new DiskSpace(disk),
   };

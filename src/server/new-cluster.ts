@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
 import type { Random } from '../base/random.ts';
-import { votersOnly } from '../raft/membership.ts';
+import { type Membership, sortedById, votersOnly } from '../raft/membership.ts';
 import { loadRegistry } from '../replica/recovery.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { RegistryState } from '../state-machine/registry-state.ts';
@@ -20,6 +20,7 @@ import { NodeDisk } from '../storage/node-disk.ts';
 import { SegmentedLog } from '../storage/segmented-log.ts';
 import { openStateDirectory } from '../storage/state-directory.ts';
 import type { StateChange } from '../storage/state-store.ts';
+import { type RestoredMembers, restoredMembers } from './restored-members.ts';
 
 /** Revisions of a cluster begin at the Unix time in seconds, times this. No cluster makes so many in a second. */
 const revisionsPerSecond = 2 ** 20;
@@ -32,6 +33,8 @@ export interface FormerState {
   readonly clusterId: string;
   /** The last entry in it. */
   readonly base: LogBase;
+  /** As of that entry. */
+  readonly membership: Membership;
   /** The same state in memory, complete and checked. */
   readonly registry: Registry;
   /** All records of it. */
@@ -53,6 +56,7 @@ export interface NewCluster {
   readonly clusterId: string;
   /** Where the former parts of the data directory are kept; '': there were none. */
   readonly formerFolder: string;
+  readonly members: RestoredMembers;
   /** The new state, as its members will load it. */
   readonly registry: Registry;
 }
@@ -65,6 +69,8 @@ export interface NewCluster {
  */
 export async function makeNewCluster(former: FormerState, options: NewClusterOptions): Promise<NewCluster> {
   const { clock, dataDirectory, initialMembers, memberId, random, segmentBytes } = options;
+  const members = restoredMembers(former.membership, options);
+  const own = initialMembers.filter(({ id }) => id === memberId);
   const outer = await NodeDisk.open(dataDirectory);
   // Left over from an attempt that was interrupted.
   await outer.removeTree(newDirectory);
@@ -77,12 +83,12 @@ export async function makeNewCluster(former: FormerState, options: NewClusterOpt
     directoryId: drawn('directory-id'),
     clusterId: drawn('cluster-id'),
     phase: 'formed',
-    initialMembers: initialMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
+    initialMembers: sortedById([...own, ...members.voters]),
   };
-  const own = initialMembers.filter(({ id }) => id === memberId);
-  const membership = votersOnly(
-    own.map(({ id, peerAddress }) => ({ id, peerAddress, directoryId: identity.directoryId })),
-  );
+  const membership: Membership = {
+    ...votersOnly(own.map(({ id, peerAddress }) => ({ id, peerAddress, directoryId: identity.directoryId }))),
+    removedIds: members.removedIds,
+  };
   const { base } = former;
 
   const states = await openStateDirectory({ disk, engine: new LevelStateEngine({ disk, root, clock }) });
@@ -102,12 +108,15 @@ export async function makeNewCluster(former: FormerState, options: NewClusterOpt
   await hardState.write({ term: base.term, vote: '', boot: 0 });
   await hardState.close();
   await new DiskNote(disk, 'replaces').write(former.clusterId);
+  if (members.voters.length > 0) {
+    await new DiskNote(disk, 'awaited-members').write(members.voters.map(({ id }) => id).join('\n'));
+  }
   await (await openIdentity(disk)).write(identity);
 
   const formerFolder = `former-cluster-${identity.clusterId.slice(0, 8)}`;
   await finishNewDirectory(outer, formerFolder);
   const hadData = await outer.exists('identity.json');
-  return { clusterId: identity.clusterId, formerFolder: hadData ? formerFolder : '', registry };
+  return { clusterId: identity.clusterId, formerFolder: hadData ? formerFolder : '', members, registry };
 }
 
 /** @throws StorageError if the clock of this machine is behind the revisions of the former cluster. */

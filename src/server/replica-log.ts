@@ -64,7 +64,7 @@ const toldOf: {
     `member ${lost} has lost its data directory: it joins its cluster again as ${memberId}`,
     {},
   ],
-  'two-clusters': ['error', 'this cluster and the one that replaced it both run: stop all members of one of them'],
+  'two-clusters': ['error', 'two clusters run after a restore or recovery: stop all members of one of them'],
   'place-refused': ({ former, problem }) => ['info', `does not have the vote of ${former} yet: ${problem}`, {}],
   removed: ['warn', 'this member was removed from the cluster for good; it ends'],
 

@@ -21,12 +21,18 @@ export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
   readonly #running: Promise<void>;
   #isOver = false;
+  #error = '';
   #wake: () => void = () => undefined;
 
   /** Begins at once. */
   constructor(options: ScheduledBackupsOptions) {
     this.#options = options;
     this.#running = this.#run();
+  }
+
+  /** Why the last attempt failed; '' if it did not. */
+  get error(): string {
+    return this.#error;
   }
 
   /** The member must refuse to go on with a backup by now. */
@@ -47,11 +53,12 @@ export class ScheduledBackups {
       if (this.#isOver) return;
       try {
         await this.#write();
+        this.#error = '';
         waitMs = everyMs;
       } catch (error) {
         if (this.#isOver) return;
-        const problem = error instanceof Error ? error.message : String(error);
-        tell({ level: 'error', message: `no backup was written: ${problem}`, fields: {} });
+        this.#error = error instanceof Error ? error.message : String(error);
+        tell({ level: 'error', message: `no backup was written: ${this.#error}`, fields: {} });
         waitMs = Math.min(everyMs, retryMsMax);
       }
     }

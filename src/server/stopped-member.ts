@@ -6,12 +6,17 @@ import { LevelStateEngine } from '../storage/level-state-engine.ts';
 import { takeNewDirectory } from '../storage/new-directory.ts';
 import { NodeDisk } from '../storage/node-disk.ts';
 import type { MemberConfig } from './config.ts';
+import { withDirectoryCopy } from './directory-copy.ts';
+import { checkAccess, checkOwner } from './directory-owner.ts';
 import { openMemberStorage } from './member-storage.ts';
 import { type FormerState, makeNewCluster, type NewCluster } from './new-cluster.ts';
+import { restoredMembers } from './restored-members.ts';
 
 /** The data directory of a member that does not run. */
 export interface StoppedMember {
   readonly storage: ReplicaStorage;
+  /** @throws StorageError if this member cannot be the first of the new cluster. */
+  readonly check: (former: FormerState) => void;
   /** As `makeNewCluster`, for the member of the configuration. The new data takes its place when `use` has ended. */
   readonly begin: (former: FormerState, revokesTokens: boolean) => Promise<NewCluster>;
 }
@@ -19,37 +24,48 @@ export interface StoppedMember {
 /**
  * Lends the data directory of a configuration, which no member uses meanwhile.
  *
- * @throws StorageError 'refused' if the member runs.
+ * @param isDryRun Lends a copy instead.
+ * @throws StorageError 'refused' if the member runs, or the directory belongs to another user.
  */
 export async function withStoppedMember<R>(
   config: MemberConfig,
+  isDryRun: boolean,
   use: (member: StoppedMember) => Promise<R>,
 ): Promise<R> {
-  const { dataDirectory, initialMembers, memberId } = config;
-  const { segmentBytes } = config.storage;
+  const { dataDirectory } = config;
+  await checkOwner(dataDirectory);
+  await checkAccess(dataDirectory);
+  if (isDryRun) return withDirectoryCopy(dataDirectory, (copy) => lend({ ...config, dataDirectory: copy }, use));
   const lock = await lockDirectory(dataDirectory);
   try {
-    const clock = new SystemClock();
-    const disk = await NodeDisk.open(dataDirectory);
-    await takeNewDirectory(disk);
-    const engine = new LevelStateEngine({ disk, root: dataDirectory, clock });
-    const storage = await openMemberStorage({ clock, disk, engine, segmentBytes });
-    const result = await use({
-      storage,
-      begin: (former, revokesTokens) =>
-        makeNewCluster(former, {
-          dataDirectory,
-          memberId,
-          initialMembers: initialMembers.map(({ id, peerAddress }) => ({ id, peerAddress })),
-          segmentBytes,
-          revokesTokens,
-          clock,
-          random: new SystemRandom(),
-        }),
-    });
-    await takeNewDirectory(disk);
-    return result;
+    return await lend(config, use);
   } finally {
     await lock.release();
   }
+}
+
+async function lend<R>(config: MemberConfig, use: (member: StoppedMember) => Promise<R>): Promise<R> {
+  const { dataDirectory, initialMembers, memberId } = config;
+  const { segmentBytes } = config.storage;
+  const clock = new SystemClock();
+  const disk = await NodeDisk.open(dataDirectory);
+  await takeNewDirectory(disk);
+  const engine = new LevelStateEngine({ disk, root: dataDirectory, clock });
+  const storage = await openMemberStorage({ clock, disk, engine, segmentBytes });
+  const result = await use({
+    storage,
+    check: ({ membership }) => void restoredMembers(membership, config),
+    begin: (former, revokesTokens) =>
+      makeNewCluster(former, {
+        dataDirectory,
+        memberId,
+        initialMembers: initialMembers.map(({ id, peerAddress }) => ({ id, peerAddress })),
+        segmentBytes,
+        revokesTokens,
+        clock,
+        random: new SystemRandom(),
+      }),
+  });
+  await takeNewDirectory(disk);
+  return result;
 }

@@ -3,9 +3,10 @@ import { replaceFile } from './replace-file.ts';
 
 /**
  * Below the disk's root. `fenced`: the state of this member differed from the majority's. `replaces`: the id of the
- * cluster whose state this directory was restored from.
+ * cluster whose state this directory was restored from. `awaited-members`: the voters that must still join the restored
+ * cluster, one id per line.
  */
-export type NoteName = 'fenced' | 'log-damaged' | 'replaces';
+export type NoteName = 'awaited-members' | 'fenced' | 'log-damaged' | 'replaces';
 
 /**
  * A file that says something about this directory, also after a restart, such as what is wrong until it is repaired.

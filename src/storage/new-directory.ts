@@ -9,7 +9,7 @@ const wholePath = `${newDirectory}/whole`;
 /** In it, once all former parts are in their folder. */
 const freePath = `${newDirectory}/free`;
 /** Whatever a member keeps in its data directory, but for its lock and its reserve of space. */
-const parts = [
+export const memberParts = [
   'identity.json',
   'hard-state',
   'log',
@@ -18,6 +18,7 @@ const parts = [
   'fenced',
   'log-damaged',
   'replaces',
+  'awaited-members',
 ] as const;
 
 /** The new parts are complete and synced. Once this resolves, the next start takes them. */
@@ -35,7 +36,7 @@ export async function takeNewDirectory(disk: Disk): Promise<void> {
   if (text === undefined) return;
   const [former = '', ...next] = text.split('\n');
   if (!(await disk.exists(freePath))) {
-    for (const part of parts) {
+    for (const part of memberParts) {
       if (!(await disk.exists(part))) continue;
       await disk.makeDirectory(former);
       await disk.rename(part, `${former}/${part}`);

@@ -1,4 +1,5 @@
 import { certificateTrouble } from '../../base/certificate-age.ts';
+import type { MemberReport } from '../../client/types.ts';
 import type { Asked, ClusterView, FoundCluster } from './cluster-status.ts';
 import { furthest, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
 import { startHint } from '../exit-codes.ts';
@@ -25,6 +26,8 @@ const heardMsMax = 1_000;
 /** Below this, there is little time left to act before the cluster refuses writes. */
 const diskFreeBytesMin = 512 * 1024 * 1024;
 
+const splitPage = '"If both clusters run" in docs/operating/disaster.md';
+
 /** Pure: what the answers of the members mean. @param servers The addresses that were asked first. */
 export function healthOf(view: ClusterView, servers: readonly string[], nowMs: number): ClusterHealth {
   const { asked, leader } = view;
@@ -42,6 +45,11 @@ export function healthOf(view: ClusterView, servers: readonly string[], nowMs: n
     instances: best?.instances ?? null,
     problems,
   };
+}
+
+/** Whether a restored cluster is still incomplete. */
+export function awaitsMembers(reports: readonly MemberReport[]): boolean {
+  return reports.some(({ awaitedMembers }) => awaitedMembers.length > 0);
 }
 
 function verdictOf(serves: boolean, problems: readonly Problem[]): Verdict {
@@ -75,15 +83,48 @@ function problemsOfAll(view: ClusterView): Problem[] {
   if (leader === undefined) {
     found.push(problem('no-leader', null, 'no member leads with a majority', leaderlessHint(asked)));
   }
-  if (clusters.length > 1) {
+  const splits = reportsOf(asked).flatMap(splitCluster);
+  found.push(...splits);
+  if (clusters.length > 1 && splits.length === 0) {
     const message = `the addresses belong to ${clusters.length} clusters: ${clusterIdsOf(view).join(', ')}`;
-    found.push(problem('several-clusters', null, message, 'name the members of one of them with --server'));
+    found.push(
+      problem(
+        'several-clusters',
+        null,
+        message,
+        `name the members of one of them with --server; if they should be one cluster, see ${splitPage}`,
+      ),
+    );
   }
-  return [...found, ...clusters.flatMap((cluster) => [...evenVoters(cluster), ...differentVersions(cluster)])];
+  return [
+    ...found,
+    ...clusters.flatMap((cluster) => [...notJoined(cluster), ...evenVoters(cluster), ...differentVersions(cluster)]),
+  ];
+}
+
+function splitCluster({ memberId, splitMembers }: MemberReport): Problem[] {
+  if (splitMembers.length === 0) return [];
+  const message = `member ${memberId} finds a second cluster on ${splitMembers.join(', ')}: clients get different data`;
+  const next = `stop the members of one cluster, and let them join the other with empty data directories: see ${splitPage}`;
+  return [problem('several-clusters', memberId, message, next)];
+}
+
+function notJoined({ reports }: FoundCluster): Problem[] {
+  return reports.flatMap(({ awaitedMembers, memberId, members, splitMembers }) => {
+    const address = members.find((member) => member.memberId === memberId)?.clientAddress ?? 'ADDRESS';
+    const next =
+      `start it with an empty data directory: \`rollcall serve --config FILE --join ${address}\`; ` +
+      'if it will not return, see "Start the other members" in docs/operating/disaster.md';
+    return awaitedMembers
+      .filter((id) => !splitMembers.includes(id))
+      .map((id) => problem('not-joined', id, `member ${id} has not joined since ${memberId} was restored`, next));
+  });
 }
 
 /** None while a change is in progress, which needs majorities of both the old and the new voters. */
-function evenVoters({ witness }: FoundCluster): Problem[] {
+function evenVoters({ reports, witness }: FoundCluster): Problem[] {
+  // Removing a voter would be the wrong advice halfway through a restore.
+  if (awaitsMembers(reports)) return [];
   const ofKind = (wanted: string) => witness.members.filter(({ kind }) => kind === wanted);
   const voters = ofKind('voter').length;
   if (voters === 0 || voters % 2 === 1 || ofKind('outgoing').length > 0) return [];
@@ -154,6 +195,10 @@ function problemsOf(asked: Asked, nowMs: number): Problem[] {
   if (report.writesLimited) {
     const next = 'free space on the disks of the members, or enlarge them; then it takes all writes again by itself';
     add('writes-limited', 'leads, and refuses writes that need room: too few members have it on their disks', next);
+  }
+  if (report.backupError !== '') {
+    const next = 'check the free space and permissions of its backup.directory; it retries within 5 minutes';
+    add('backup-failed', `failed to write its scheduled backup: ${report.backupError}`, next);
   }
   const trouble =
     report.certificateExpiresMs === 0 ? undefined : certificateTrouble(report.certificateExpiresMs, nowMs);

@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { printable } from '../../base/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { ClusterHealth, Verdict } from './cluster-health.ts';
-import { healthOf, verdictText } from './cluster-health.ts';
-import { type Asked, type ClusterView, surveyCluster } from './cluster-status.ts';
+import { awaitsMembers, healthOf, verdictText } from './cluster-health.ts';
+import { type Asked, type ClusterView, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -73,7 +73,10 @@ function withoutStrays(view: ClusterView, output: Output): ClusterView {
   const strays = view.leader === undefined ? [] : view.asked.filter(isStray);
   if (strays.length === 0) return view;
   const addresses = strays.map(({ address }) => address).join(', ');
-  output.message(`ROLLCALL_SERVER names ${addresses}, where no member of this cluster is: remove it there`);
+  // After a restore, these may be the members that have yet to join.
+  if (!awaitsMembers(reportsOf(view.asked))) {
+    output.message(`ROLLCALL_SERVER names ${addresses}, where no member of this cluster is: remove it there`);
+  }
   return { ...view, asked: view.asked.filter((each) => !isStray(each)) };
 }
 

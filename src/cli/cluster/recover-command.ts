@@ -47,23 +47,30 @@ export function addRecoverCommand(cluster: Command, io: CliIo): void {
     .option('--yes', 'do not ask for confirmation on a terminal')
     .addHelpText('after', examples)
     .action(async (flags: Flags, command: Command) => {
-      await recover(contextOf(command, io), flags);
+      await recover(contextOf(command, io), flags, command.getOptionValueSourceWithGlobals('server') === 'cli');
     });
 }
 
-async function recover(context: CliContext, { config: file, dryRun, gone = [], yes }: Flags): Promise<void> {
+async function recover(
+  context: CliContext,
+  { config: file, dryRun, gone = [], yes }: Flags,
+  hasServerFlag: boolean,
+): Promise<void> {
   const { io, output } = context;
   const config = await memberConfigFrom(file, io);
   const { memberId } = config;
   const { withOwnState } = await import('../../server/former-state.ts');
-  const made = await withMemberDirectory(config, async ({ begin, storage }) => {
+  const made = await withMemberDirectory(config, dryRun === true, async ({ begin, check, storage }) => {
     await checkUsable(config, storage);
     return withOwnState(storage, config.storage.skipEntries, async (own) => {
       const { base, lastWriteMs, registry } = own;
       const last = lastWriteMs === 0 ? '' : `, and its last write is of ${momentOf(lastWriteMs)}`;
       output.message(`${memberId} has ${sizeOf(registry)}: all up to entry ${base.index} of term ${base.term}${last}.`);
       output.message('What the cluster acknowledged after that, if anything, is lost.');
-      checkAlone(own, await reportsOfOthers(context, config), gone.flat());
+      check(own);
+      const reports = await reportsOfOthers(context, config);
+      if (!hasServerFlag) await checkAllAsked(context, config, own, reports);
+      checkAlone(own, reports, gone.flat());
       if (dryRun === true) return undefined;
       await agree(io, yes);
       return begin(own, false);
@@ -110,9 +117,37 @@ async function reportsOfOthers(context: CliContext, config: MemberConfig): Promi
   }
 }
 
+/**
+ * The file lacks the client addresses of members that joined later, and the log has only their peer addresses.
+ *
+ * @throws CliError if a voter seems to run but was not asked: it must not count as lost.
+ */
+async function checkAllAsked(
+  context: CliContext,
+  { tls }: MemberConfig,
+  own: OwnState,
+  reports: readonly MemberReport[],
+): Promise<void> {
+  const { listeningMembers } = await import('../../server/listening-members.ts');
+  const asked = new Set(reports.map(({ memberId }) => configuredIdOf(memberId)));
+  const silent = own.voters.filter(
+    ({ directoryId, id }) => directoryId !== own.directoryId && !asked.has(configuredIdOf(id)),
+  );
+  const [running] = await listeningMembers(silent, tls !== undefined, surveyTimeoutMs(context));
+  if (running === undefined) return;
+  const problem = `${running.id} seems to run: its peer address ${running.peerAddress} responds`;
+  throw new CliError(exitCodes.conflict, problem, 'name the client addresses of all other voters with --server');
+}
+
 /** @throws CliError if the cluster may still have a majority, or another member has more. */
 export function checkAlone(
-  { areMajority, base, clusterId, directoryId, voters }: Omit<OwnState, 'lastWriteMs' | 'records' | 'registry'>,
+  {
+    areMajority,
+    base,
+    clusterId,
+    directoryId,
+    voters,
+  }: Omit<OwnState, 'lastWriteMs' | 'membership' | 'records' | 'registry'>,
   reports: readonly MemberReport[],
   gone: readonly string[],
 ): void {

@@ -137,6 +137,9 @@ const member = part('member', {
   configBytes: count('bytes of these keys, with their former versions').optional(),
   diskFreeBytes: count('free bytes on the disk of its data').optional(),
   writesLimited: flag('it leads, and refuses writes that need room: too few members have it on their disks').optional(),
+  awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
+  splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
+  backupError: text('why its last scheduled backup failed; empty: it did not').optional(),
   logBytes: count('bytes of its log').optional(),
   waitingFor: text('what it waits for before it serves: other members, or its repair').optional(),
   certificateExpiresMs: count('when its certificate expires, Unix time in ms; 0: it has none').optional(),
@@ -382,6 +385,10 @@ export const jsonDocuments = {
     instances: count('registered instances'),
     services: count('services with an instance'),
     formerFolder: text('where the former content of the data directory is now; empty: there was none'),
+    joinAddress: text('for `serve --join` on the other members'),
+    voters: list(z.string(), 'the other voters, which must join'),
+    learners: list(z.string(), 'the former learners, which may join'),
+    removedIds: list(z.string(), 'removed ids, which can never be used again'),
     tokens: list(token, 'all tokens that are valid in the new cluster'),
     roles: list(
       part('restored-role', {

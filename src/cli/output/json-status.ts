@@ -19,6 +19,8 @@ const problem = part('problem', {
       'disk-nearly-full',
       'writes-limited',
       'certificate-expires',
+      'not-joined',
+      'backup-failed',
     ])
     .describe('what is wrong'),
   memberId: z.string().nullable().describe('member with the problem; null: the cluster, or not known'),

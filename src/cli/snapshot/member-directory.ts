@@ -4,16 +4,17 @@ import type { StoppedMember } from '../../server/stopped-member.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 /**
- * Lends the data directory of a member that does not run.
+ * Lends the data directory of a member that does not run, or a copy of it for a dry run.
  *
  * @throws CliError that says what is wrong with the directory.
  */
 export async function withMemberDirectory<R>(
   config: MemberConfig,
+  isDryRun: boolean,
   use: (member: StoppedMember) => Promise<R>,
 ): Promise<R> {
   const { withStoppedMember } = await import('../../server/stopped-member.ts');
-  return withStoppedMember(config, use).catch((error: unknown) => {
+  return withStoppedMember(config, isDryRun, use).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
     const isRefused = error.kind === 'refused';
     throw new CliError(

@@ -18,7 +18,7 @@ export const newCluster: RestoreForm = {
   name: 'config',
   flag: '--config',
   options: [
-    ['--config <file>', 'make a new cluster of all of it, in the empty data directory of this member'],
+    ['--config <file>', 'make a new cluster in the empty data directory of this member; on one member only'],
     ['--revoke-tokens', 'leave all tokens out of the new cluster'],
   ],
   run: async (context, file, flags) => restoreNewCluster(context, file, flags as unknown as Flags),
@@ -33,7 +33,7 @@ async function restoreNewCluster(
   const config = await memberConfigFrom(configFile, io);
   const { contentOf } = await import('./snapshot-content.ts');
   const { counts, head } = await contentOf(chunksOf(file, context), file);
-  const made = await withMemberDirectory(config, async ({ begin, storage }) => {
+  const made = await withMemberDirectory(config, dryRun === true, async ({ begin, check, storage }) => {
     const { current } = storage.identity;
     if (current !== undefined && current.phase !== 'empty') {
       const problem = `${config.dataDirectory} holds data of member ${current.memberId}`;
@@ -44,9 +44,10 @@ async function restoreNewCluster(
     const time = new Date(head.timeMs).toISOString();
     output.message(`${file} has ${counts.instances} instances and ${counts.keys} keys, as of ${time}.`);
     output.message('What the cluster acknowledged after that is not in it.');
-    if (dryRun === true) return undefined;
     const { readBackupState } = await import('../../server/former-state.ts');
-    return begin(await readBackupState(resolve(io.workingDirectory, file)), revokeTokens === true);
+    const former = await readBackupState(resolve(io.workingDirectory, file));
+    check(former);
+    return dryRun === true ? undefined : begin(former, revokeTokens === true);
   });
   if (made !== undefined) await showRestored(context, made, config);
 }

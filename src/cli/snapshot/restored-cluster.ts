@@ -8,11 +8,16 @@ import { counted } from '../output/render.ts';
 export async function showRestored(
   { output }: CliContext,
   cluster: NewCluster,
-  { dataDirectory, initialMembers, memberId }: MemberConfig,
+  { dataDirectory, clientAddress: joinAddress, memberId }: MemberConfig,
 ): Promise<void> {
   const { contentOf } = await import('../../server/restored-content.ts');
   const content = contentOf(cluster);
-  if (output.format === 'json') return output.json('rollcall.restored.v1', content);
+  const { omittedIds, removedIds } = cluster.members;
+  const voters = cluster.members.voters.map(({ id }) => id);
+  const learners = cluster.members.learners.map(({ id }) => id);
+  if (output.format === 'json') {
+    return output.json('rollcall.restored.v1', { ...content, joinAddress, voters, learners, removedIds });
+  }
   const { clusterId, drains, formerFolder, instances, roles, services, tokens } = content;
   const rows = [
     ...tokens.map(({ expiresMs, id, name }) => ['token', name, `${id}, expires: ${dateOf(expiresMs)}`]),
@@ -25,9 +30,19 @@ export async function showRestored(
   const size = `${counted(instances, 'instance')} of ${counted(services, 'service')}`;
   output.message(`made cluster ${clusterId} in ${dataDirectory}, with ${size}`);
   if (formerFolder !== '') output.message(`what was in that directory is in its folder ${formerFolder}`);
-  const others = initialMembers.filter(({ id }) => id !== memberId).map(({ id }) => id);
-  const then = others.length === 0 ? '' : `; then ${others.join(' and ')}, with empty data directories: they join it`;
-  output.message(`Start ${memberId}${then}.`);
+  if (removedIds.length > 0) output.message(`removed ids, which can never be used again: ${removedIds.join(', ')}`);
+  const join = `rollcall serve --config FILE --join ${joinAddress}`;
+  const lines = [
+    ...voters.map((id) => `  on ${id}: ${join}`),
+    ...learners.map((id) => `  on ${id}: ${join} --learner`),
+  ];
+  const then = lines.length === 0 ? '' : ' Then start the others, each with its own file and an empty data directory:';
+  output.message('Run this command on one member only: each run makes a separate cluster.');
+  output.message(`Start ${memberId}.${then}`);
+  for (const line of lines) output.message(line);
+  if (omittedIds.length > 0) {
+    output.message(`The former cluster also had ${omittedIds.join(', ')}. To add a member: ${join}`);
+  }
 }
 
 /** The state that a command is about to bring back. */

@@ -10,6 +10,8 @@ const askTimeoutMs = 1_000;
 const silentTimeouts = 10;
 /** With a leader, the others are asked so often. */
 const lookEveryMs = 60_000;
+/** The interval during a restore or a split, when an operator is watching the status. */
+const lookOftenMs = 2_000;
 
 export interface SuccessorOptions {
   readonly clock: Clock;
@@ -18,6 +20,10 @@ export interface SuccessorOptions {
   readonly clusterId: string;
   readonly electionTimeoutMs: number;
   readonly own: () => FormState;
+  /** Voters that have not joined since the cluster was restored on this member. */
+  readonly awaited: () => readonly MemberId[];
+  /** Called after each round with the members that run a second cluster. */
+  readonly onSplit: (members: readonly MemberId[]) => void;
   readonly hasLeader: () => boolean;
   readonly isStopping: () => boolean;
   readonly onEvent: (event: ReplicaEvent) => void;
@@ -29,9 +35,13 @@ export interface SuccessorOptions {
  * Asks the other members whether one of them was restored as a new cluster. Without a leader, a member of the former
  * cluster must then end: together with others that return, it could otherwise elect a leader beside the new one. With
  * a leader it goes on, since the new cluster may be a mistake, and both sides tell the operator.
+ *
+ * A restored member also reports peers that were restored separately, or that formed a cluster instead of joining.
  */
 export function watchForSuccessor(options: SuccessorOptions): void {
   const { clock, clusterId, electionTimeoutMs, hasLeader, isStopping, memberId, onEvent, onReplaced } = options;
+  let isSplit = false;
+  let reportedMs = -Infinity;
   const look = async (): Promise<void> => {
     const { answers, replaces } = await ask(options);
     if (isStopping()) return;
@@ -42,15 +52,27 @@ export function watchForSuccessor(options: SuccessorOptions): void {
       onReplaced(new StorageError('refused', 'identity', `${problem}. ${advice}: it then joins that cluster.`));
       return;
     }
-    const other = successor ?? answers.find((answer) => replaces !== '' && answer.clusterId === replaces);
-    if (other !== undefined) onEvent({ kind: 'two-clusters', other: other.clusterId, member: other.memberId });
+    const split = answers.filter((answer) => {
+      if (answer.phase !== 'formed' || answer.clusterId === clusterId) return false;
+      // An unrelated cluster may reuse the address of a removed member.
+      const sharesOrigin = replaces !== '' && (answer.clusterId === replaces || answer.replaces === replaces);
+      return sharesOrigin || answer.replaces === clusterId || options.awaited().includes(answer.memberId);
+    });
+    isSplit = split.length > 0;
+    options.onSplit(split.map((answer) => answer.memberId));
+    const [other] = split;
+    // The alert counts these events, and expects one a minute.
+    if (other === undefined || clock.monotonicMs() - reportedMs < lookEveryMs) return;
+    reportedMs = clock.monotonicMs();
+    onEvent({ kind: 'two-clusters', other: other.clusterId, member: other.memberId });
   };
   let silent = 0;
   let lookedMs = clock.monotonicMs();
   const tick = async (): Promise<void> => {
     if (isStopping()) return;
     silent = hasLeader() ? 0 : silent + 1;
-    const isDue = silent === 0 ? clock.monotonicMs() - lookedMs >= lookEveryMs : silent % silentTimeouts === 0;
+    const everyMs = isSplit || options.awaited().length > 0 ? lookOftenMs : lookEveryMs;
+    const isDue = silent === 0 ? clock.monotonicMs() - lookedMs >= everyMs : silent % silentTimeouts === 0;
     if (isDue) {
       lookedMs = clock.monotonicMs();
       await look();

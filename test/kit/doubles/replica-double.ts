@@ -157,6 +157,9 @@ export class ReplicaDouble implements Replica {
       fenced: false,
       diskFreeBytes: 1,
       writesLimited: false,
+      awaitedMembers: [],
+      splitMembers: [],
+      backupError: '',
       logBytes: 2,
       uptimeMs: 5_000,
       // A cluster stays at a level because of its oldest member.

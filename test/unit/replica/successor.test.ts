@@ -19,6 +19,8 @@ class Watching {
   readonly says = new Map<string, FormState>();
   readonly events: ReplicaEvent[] = [];
   hasLeader = true;
+  awaited: readonly string[] = [];
+  split: readonly string[] = [];
   stopping = false;
   /** Why it has ended. */
   ended = '';
@@ -36,6 +38,8 @@ class Watching {
       clusterId: own.clusterId,
       electionTimeoutMs,
       own: () => own,
+      awaited: () => this.awaited,
+      onSplit: (ids) => (this.split = ids),
       hasLeader: () => this.hasLeader,
       isStopping: () => this.stopping || this.ended !== '',
       onEvent: (event) => this.events.push(event),
@@ -89,4 +93,32 @@ it('a member of the new cluster tells the operator if the former one runs, and g
   watching.stopping = true;
   await watching.pass(130);
   expect(watching.events).toHaveLength(1);
+});
+
+describe('a restored member', () => {
+  it.each([
+    ['was restored from the same backup', 'old'],
+    ['formed an empty cluster', ''],
+  ])('reports an awaited member that %s, once a minute, until it stops', async (_what, replaces) => {
+    const watching = new Watching(memberOf('a', 'new', 'old'));
+    watching.awaited = ['b', 'c'];
+    watching.says.set('b', memberOf('b', 'second', replaces));
+    watching.says.set('c', { ...memberOf('c', ''), phase: 'joining' });
+    await watching.pass(3);
+    expect(watching.split).toEqual(['b']);
+    await watching.pass(70);
+    const event = { kind: 'two-clusters', other: 'second', member: 'b' };
+    expect([watching.ended, ...watching.events]).toEqual(['', event, event]);
+    watching.says.delete('b');
+    await watching.pass(3);
+    expect(watching.split).toEqual([]);
+  });
+
+  it('ignores an unrelated cluster at the address of a member that it no longer awaits', async () => {
+    const watching = new Watching(memberOf('a', 'new', 'old'));
+    watching.says.set('b', memberOf('b', 'unrelated'));
+    watching.says.set('c', memberOf('c', 'second', 'old'));
+    await watching.pass(61);
+    expect(watching.split).toEqual(['c']);
+  });
 });

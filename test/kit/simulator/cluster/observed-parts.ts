@@ -152,6 +152,7 @@ export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaSt
     create: (membership) => storage.create(membership),
     fence: storage.fence,
     replaces: storage.replaces,
+    awaitedMembers: storage.awaitedMembers,
     openState: (damaged) => storage.openState(damaged),
     space: storage.space,
     readAhead: () => storage.readAhead(),
