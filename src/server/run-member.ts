@@ -28,6 +28,7 @@ import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from './config-fields.ts';
+import { checkAccess } from './directory-owner.ts';
 import { dnsServer } from './dns-listener.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
@@ -171,6 +172,7 @@ class MemberRun {
   async #start(): Promise<void> {
     const { clientAddress, peerAddress, dataDirectory, listen, memberId } = this.#config;
     this.#log.logger.info({ dataDirectory, clientAddress, peerAddress }, `member ${memberId} starts`);
+    await checkAccess(dataDirectory);
     this.#tls = await this.#openTls();
     if (this.#stopping) return this.#finish(0);
     await this.#awaitRoom();
@@ -263,6 +265,7 @@ class MemberRun {
       ...config.raft,
       ...config.storage,
       checks: config.checks,
+      backupError: () => this.#backups?.error ?? '',
       furtherListeners: () => this.#httpListeners,
       limits: config.limits,
       tls: this.#tls,

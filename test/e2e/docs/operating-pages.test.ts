@@ -29,12 +29,19 @@ const followedElsewhere = pathOf('membership');
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
+const needsKubernetes = 'needs Kubernetes; no test runs it';
 
 followPages(standalone, {
   [installs]: release,
   'set -a; . rollcall-cluster/clients/operator/client.env; set +a\nrollcall status': release,
   'rollcall cluster recover': 'test/e2e/server/recover.test.ts reads this command from the page and runs it',
   'rollcall snapshot restore backup.rollcall --config': 'test/e2e/server/recover.test.ts does the same with this one',
+  'rollcall serve --config b.yaml --join': 'test/e2e/server/recover-replaced.test.ts starts members with it',
+  'export COMPOSE_FILE': 'needs Docker and lost volumes; no test runs it',
+  'kubectl port-forward': needsKubernetes,
+  'kubectl scale': needsKubernetes,
+  'kubectl exec': needsKubernetes,
+  'kubectl delete': needsKubernetes,
   'docker load': release,
   'docker compose': release,
   'sudo chown -R 1000:1000': release,

@@ -205,7 +205,9 @@ describe('the schedule', () => {
       ['error', 'no backup was written: the disk is nearly full'],
     ]);
     expect([newest, written()]).toEqual([[], []]);
+    expect(backups.error).toBe('the disk is nearly full');
     await pass(5 * 60_000);
+    expect(backups.error).toBe('');
     expect([newest.length, written()]).toEqual([1, [0]]);
     await backups.stop();
     await pass(2 * dayMs);
