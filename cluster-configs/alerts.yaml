@@ -46,7 +46,7 @@ groups:
       - alert: RollcallTwoClusters
         expr: increase(rollcall_other_cluster_heard_total[5m]) > 2
         labels: { severity: critical }
-        annotations: { summary: "A cluster and the one that replaced it both run, says {{ $labels.instance }}." }
+        annotations: { summary: "Two clusters run after a restore or recovery, says {{ $labels.instance }}." }
       - alert: RollcallRemoteFails
         expr: rollcall_remotes_troubled > 0
         for: 2m
