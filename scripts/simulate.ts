@@ -131,13 +131,15 @@ function sayDifference(report: SeedReport): void {
 
 /** What the seed has drawn, without which nobody can tell a long time from a short one. */
 function sayPlan({ seed, profile }: SeedRun): void {
-  const { ids, setup, faults, work, safetyMs } = planRun(seed, profile, new SeededRandom(seed));
+  const { ids, setup, faults, work, consulActions, safetyMs } = planRun(seed, profile, new SeededRandom(seed));
   const { tickMs, electionTicksMin, electionTicksMax } = setup.times;
   const [least, most] = [tickMs * electionTicksMin, tickMs * electionTicksMax];
   const threads = setup.twoThreads ? ' (with two threads each)' : '';
   say(`seed ${seed}, profile ${profile}: members ${ids.join(', ')}${threads}; a tick of ${tickMs} ms;`);
   say(`a follower that hears no leader waits ${least} to ${most} ms;`);
-  say(`${faults.count} faults, ${work.actions} actions of ${work.clients} clients in ${safetyMs / 1_000} s`);
+  say(
+    `${faults.count} faults, ${work.actions + consulActions} actions of ${work.clients} clients in ${safetyMs / 1_000} s`,
+  );
 }
 
 /** One seed, told as a story. */
@@ -163,11 +165,11 @@ async function replay(options: Options, seed: number): Promise<number> {
 
 async function reduce(run: SeedRun, report: SeedReport): Promise<void> {
   const checker = report.breach?.checker ?? '';
-  const { faults, work } = planRun(run.seed, run.profile, new SeededRandom(run.seed));
+  const { faults, work, consulActions } = planRun(run.seed, run.profile, new SeededRandom(run.seed));
   const small = await shrink({
     run,
     faults: Array.from({ length: faults.count }, (_, i) => i + 1),
-    actions: Array.from({ length: work.actions }, (_, i) => i),
+    actions: Array.from({ length: work.actions + consulActions }, (_, i) => i),
     fails: async (one) => samePromise(await runSeed(one), checker),
     onProgress: say,
     runsMax: shrinkRunsMax,

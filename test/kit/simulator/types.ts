@@ -1,6 +1,7 @@
 import type { Entry, MemberId, Message, Role } from '../../../src/raft/types.ts';
 import type { ReplicaEvent } from '../../../src/replica/events.ts';
 import type { ChangeEvent, CommandResult } from '../../../src/state-machine/types.ts';
+import type { ConsulCall } from './consul/types.ts';
 
 /** Which instance: namespace, service and id, separated by `/`. */
 export type KeyText = string;
@@ -253,6 +254,7 @@ export type SimEvent =
   | { readonly kind: 'probed'; readonly member: MemberId; readonly key: KeyText; readonly failure: number }
   | { readonly kind: 'invoked'; readonly operation: Operation }
   | { readonly kind: 'returned'; readonly operation: Operation }
+  | { readonly kind: 'consul-call'; readonly call: ConsulCall }
   | { readonly kind: 'watched'; readonly step: WatchStep }
   | { readonly kind: 'settings-watched'; readonly step: SettingsStep }
   /** A watch is open (again), from this revision; 0: it begins with a snapshot. */
@@ -291,6 +293,8 @@ export interface RunView {
 /** A checker, or the story: it sees, and touches nothing. */
 export interface Observer {
   readonly name: string;
+  /** Why a checker reached no verdict, or ''. */
+  readonly undecided?: string;
   see(event: SimEvent): void;
   /** All is healed and settled. */
   atEnd?(): void;

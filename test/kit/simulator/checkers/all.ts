@@ -2,6 +2,8 @@ import { type StateMachineBounds, stateMachineBounds } from '../../../../src/sta
 import type { Observer, RunView } from '../types.ts';
 import { Acknowledged } from './acknowledged.ts';
 import { Callable } from './callable.ts';
+import { ConsulIndexes } from './consul-indexes.ts';
+import { ConsulLinearizability } from './consul-linearizability.ts';
 import { FeatureLevels } from './feature-levels.ts';
 import { Holdings } from './holdings.ts';
 import { Horizon } from './horizon.ts';
@@ -73,6 +75,8 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
     new FeatureLevels(view),
     new Progress(view, ledger),
     new Linearizability(view, ledger),
+    new ConsulIndexes(view, options.pauses ?? noPauses),
+    new ConsulLinearizability(view),
     horizon,
   ];
 }

@@ -24,6 +24,7 @@ const kinds = [
   'change-table',
   'judge-instances',
   'mark-drained',
+  'change-instances',
 ] as const;
 /** Behind the revision of the rules that allowed it stands the command. */
 const allowedFormat = 3;
@@ -117,6 +118,7 @@ function readCommand(reader: WireReader): LoggedCommand {
       return { ...command, kind, ...readChange(reader.sizedString(), new WireReader(reader.sized())) };
     case 'judge-instances':
     case 'mark-drained':
+    case 'change-instances':
     case 'grant-lease':
     case 'batch-register':
     case 'open-session':
@@ -163,7 +165,8 @@ function readOperation(reader: WireReader): LoggedOperation {
 
 function readChange(table: string, reader: WireReader): Pick<LoggedCommand, 'drain' | 'settings' | 'lock'> {
   if (table === 'drains') return { drain: readDrain(reader) };
-  if (table === 'config') return { settings: readSettings(reader) };
+  // The commands of Consul's API begin with an empty namespace.
+  if (table === 'config') return reader.sizedString() === '' ? {} : { settings: readSettings(reader) };
   return table === 'locks' ? { lock: readLock(reader) } : {};
 }
 

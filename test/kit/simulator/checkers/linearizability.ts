@@ -12,7 +12,7 @@ import { type Ledger, servicePath } from './ledger.ts';
 import { valuesOf } from './printed.ts';
 
 /** A run has few operations of each key: what needs more is given up, and told by `undecided`. */
-const limits: Limits = { stepsPerKeyMax: 2_000_000, configurationsPerKeyMax: 200_000 };
+export const searchLimits: Limits = { stepsPerKeyMax: 2_000_000, configurationsPerKeyMax: 200_000 };
 const refusals: readonly InstanceRefusal[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
 
 interface Call {
@@ -56,7 +56,7 @@ export class Linearizability implements Observer {
   }
 
   atEnd(): void {
-    const verdict = checkInstances(this.history(), limits);
+    const verdict = checkInstances(this.history(), searchLimits);
     if (verdict.ok === false) this.#view.breach(this.name, verdict.text);
     else if (verdict.ok === 'unknown') this.undecided = verdict.why;
   }

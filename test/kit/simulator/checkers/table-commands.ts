@@ -28,8 +28,8 @@ export interface LockResult {
   readonly fence: number;
 }
 
+/** Reads what follows the namespace. */
 export function readSettings(reader: WireReader): SettingsChange {
-  reader.sizedString();
   const compare = listIn(reader, () => ({ name: reader.sizedString(), version: reader.varint() }));
   const operation = (): SettingOperation => {
     const kind = must(operationKinds[reader.byte()], 'kind of a change of a key');

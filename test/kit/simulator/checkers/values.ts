@@ -1,3 +1,4 @@
+import { consulNamespace } from '../consul/types.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Change, Ledger } from './ledger.ts';
 import { isOfCondition } from './commands.ts';
@@ -39,6 +40,8 @@ export class Values implements Observer {
       for (let change = changes[this.#seenTo]; change !== undefined; change = changes[++this.#seenTo]) {
         // What is said of an instance leaves it as it is.
         if (isOfCondition(change.command)) continue;
+        // Consul's clients have their own checkers.
+        if (change.key.startsWith(`${consulNamespace}/`)) continue;
         if (change.after === undefined) this.#removed(change);
         else this.#changed(change, change.after.value);
       }

@@ -20,9 +20,6 @@ import { SyncedDisk } from './synced-disk.ts';
 /** What of a member stands still: with one thread it is always both. */
 export type Side = 'both' | 'serving' | 'consensus';
 
-/** What the version before this one supported. */
-const olderLevels: LevelRange = { min: 1, max: 1 };
-
 /** One machine and the member on it: what outlasts the lives of its process. */
 export interface SimMember {
   readonly id: string;
@@ -55,6 +52,8 @@ export interface SimClusterOptions {
   readonly ids: readonly string[];
   /** They begin with the version before this one, and are exchanged when they are restarted in order. */
   readonly beginsOlder: boolean;
+  /** The highest feature level of that version. Default: 1. */
+  readonly olderLevel?: number;
   readonly setup: MemberSetup;
   readonly world: WorldClock;
   readonly random: Random;
@@ -90,6 +89,7 @@ export class SimCluster {
   /** What members check. */
   readonly targets = new Targets();
   readonly #options: SimClusterOptions;
+  readonly #olderLevels: LevelRange;
   /** Also those whose machines are gone. */
   readonly #all: SimMember[] = [];
   #members: readonly SimMember[] = [];
@@ -103,7 +103,8 @@ export class SimCluster {
 
   constructor(options: SimClusterOptions) {
     this.#options = options;
-    const { world, random } = options;
+    const { world, random, olderLevel = 1 } = options;
+    this.#olderLevels = { min: 1, max: olderLevel };
     this.links = new Links(random);
     this.network = new MemoryNetwork({
       clock: world,
@@ -360,8 +361,11 @@ export class SimCluster {
   /** Where members began older: the newer version is installed for the next start, or with `back` the older again. */
   exchangeVersion(member: SimMember, back = false): void {
     if (!this.#options.beginsOlder) return;
-    const isBack = back && member.levels === supportedLevels && member.life?.replica?.status().featureLevel === 1;
-    member.levels = isBack ? olderLevels : supportedLevels;
+    const isBack =
+      back &&
+      member.levels === supportedLevels &&
+      member.life?.replica?.status().featureLevel === this.#olderLevels.max;
+    member.levels = isBack ? this.#olderLevels : supportedLevels;
   }
 
   restartLater(member: SimMember, afterMs: number = this.#options.restartAfterMs()): void {
@@ -461,7 +465,7 @@ export class SimCluster {
         },
       }),
       life: undefined,
-      levels: joins === 'no' && this.#options.beginsOlder ? olderLevels : supportedLevels,
+      levels: joins === 'no' && this.#options.beginsOlder ? this.#olderLevels : supportedLevels,
       lives: 0,
       suffered: new Set(),
       foreign: false,

@@ -12,6 +12,8 @@ export interface FaultMix {
   readonly weights: { readonly [Area in FaultKind['area']]: number };
   /** Only these, where it is given: a swarm draws it for each seed. */
   readonly names?: ReadonlySet<string>;
+  /** Kinds that only this profile has. */
+  readonly extra?: readonly FaultKind[];
 }
 
 export interface FaultPlanOptions {
@@ -73,7 +75,7 @@ export class FaultPlan {
   constructor(options: FaultPlanOptions) {
     this.#options = options;
     const { mix } = options;
-    this.#kinds = allFaults.filter(
+    this.#kinds = [...allFaults, ...(mix.extra ?? [])].filter(
       ({ name, area }) => mix.weights[area] > 0 && (mix.names === undefined || mix.names.has(name)),
     );
     this.#weightSum = this.#kinds.reduce((sum, kind) => sum + this.#weight(kind), 0);

@@ -110,7 +110,7 @@ const restart: FaultKind = {
 };
 
 /** One after the other is told to end and starts again: an upgrade, where they began as an older version. */
-const rollingRestart: FaultKind = {
+export const rollingRestart: FaultKind = {
   name: 'rolling-restart',
   area: 'process',
   weight: 1,

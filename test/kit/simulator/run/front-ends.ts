@@ -1,5 +1,6 @@
 import type { SimMember } from '../cluster/sim-cluster.ts';
 import type { Life, ServedMember } from '../cluster/sim-member.ts';
+import { MemoryHttp } from '../consul/memory-http.ts';
 import { MemoryWire } from '../wire/memory-wire.ts';
 import type { ServingProcess } from '../wire/serving-process.ts';
 import type { Links } from '../world/links.ts';
@@ -8,8 +9,10 @@ import type { WorldClock } from '../world/world-clock.ts';
 /** Where members listen for their clients: a wire that bends with the links. */
 export class FrontEnds {
   readonly wire: MemoryWire;
+  readonly http: MemoryHttp;
   readonly #serving = new Map<string, ServingProcess>();
   constructor(world: WorldClock, links: Links) {
+    this.http = new MemoryHttp(world, links);
     this.wire = new MemoryWire({
       world,
       delayMs: (from, to) => links.delayMs(from, to),
@@ -21,6 +24,7 @@ export class FrontEnds {
   serve(member: SimMember, life: Life, services: ServedMember): void {
     const { registry, cluster, traffic, config, locks } = services;
     const onFatal = (error: unknown): void => life.fatal(error);
+    this.http.serve(life, services);
     this.#serving.set(
       member.id,
       this.wire.serve(member.id, { clock: life.clock, registry, cluster, traffic, config, locks, onFatal }),
@@ -35,5 +39,6 @@ export class FrontEnds {
   gone(member: SimMember): void {
     this.#serving.get(member.id)?.kill();
     this.#serving.delete(member.id);
+    this.http.close(member.id);
   }
 }

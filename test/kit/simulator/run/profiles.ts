@@ -4,9 +4,10 @@ import { stateMachineBounds } from '../../../../src/state-machine/types.ts';
 import { drawBounds } from '../../doubles/drawn-bounds.ts';
 import type { MemberSetup } from '../cluster/sim-member.ts';
 import { allFaults } from '../faults/all-faults.ts';
+import { consulFaults } from '../faults/consul-faults.ts';
 import type { FaultMix } from '../faults/fault-plan.ts';
 
-export const profileNames = ['mixed', 'soak', 'chaos', 'storage', 'leases', 'watch', 'swarm'] as const;
+export const profileNames = ['mixed', 'soak', 'chaos', 'storage', 'leases', 'watch', 'swarm', 'consul'] as const;
 
 export type ProfileName = (typeof profileNames)[number];
 
@@ -32,10 +33,14 @@ export interface RunPlan {
   readonly ids: readonly string[];
   /** The members begin as the version before this one. */
   readonly beginsOlder: boolean;
+  /** The highest feature level of that version. */
+  readonly olderLevel: number;
   readonly safetyMs: number;
   readonly setup: MemberSetup;
   readonly faults: FaultMix;
   readonly work: WorkMix;
+  /** Actions of Consul's clients. Their ordinals follow those of `work`. */
+  readonly consulActions: number;
   /** Milliseconds that a process stays down, at most. */
   readonly restartMsMax: number;
   readonly syncMsMax: number;
@@ -112,6 +117,14 @@ const shapes: { readonly [Name in ProfileName]: Shape } = {
     work: { ...mixedWork, writes: 8, reads: 1, leases: 1, sessions: 2, watches: 6 },
   },
   swarm: { safetyMs: 90_000, tickMs: dense, actions: 1_150, faults: 30, weights: even, work: mixedWork },
+  consul: {
+    safetyMs: 90_000,
+    tickMs: dense,
+    actions: 60,
+    faults: 20,
+    weights: { process: 2, network: 3, disk: 0.5, directory: 0.2, clock: 1, membership: 1 },
+    work: mixedWork,
+  },
 };
 
 /** Draws what one run is like. Most clusters have three members; some five, some one thread more. */
@@ -120,6 +133,7 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
   const below = (limit: number): number => random.below('plan', limit);
   const pick = <T>(items: readonly [T, ...T[]]): T => items[below(items.length)] ?? items[0];
   const swarm = profile === 'swarm';
+  const consul = profile === 'consul';
   const small = below(2) === 0;
   const names = new Set(allFaults.filter(() => below(3) === 0).map(({ name }) => name));
   const share = (usual: number): number => (swarm ? below(7) : usual);
@@ -132,6 +146,9 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
     ids: below(8) === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'],
     // By the seed itself: it takes no draw from what else the run is.
     beginsOlder: seed % 3 === 0,
+    // Consul's API needs level 8.
+    olderLevel: consul ? 8 : 1,
+    consulActions: consul ? 900 : 0,
     safetyMs: shape.safetyMs,
     setup: {
       times: replicaTimes(pick(shape.tickMs), 2, 10, 20),
@@ -148,6 +165,7 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
       count: swarm ? 10 + below(2 * shape.faults) : shape.faults,
       weights: shape.weights,
       ...(swarm && names.size > 3 ? { names } : {}),
+      ...(consul ? { extra: consulFaults } : {}),
     },
     work: {
       actions: shape.actions,

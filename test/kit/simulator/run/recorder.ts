@@ -1,3 +1,4 @@
+import type { ConsulCall } from '../consul/types.ts';
 import type {
   Action,
   HeldBySession,
@@ -53,6 +54,12 @@ export class RunRecorder implements Recorder {
     operation.outcome = outcome;
     this.counts[outcome.kind]++;
     this.#tell({ kind: 'returned', operation });
+  }
+
+  consulCall(call: ConsulCall): void {
+    const result = call.response?.result;
+    this.counts[result === undefined ? 'unknown' : result === 'ok' ? 'ok' : 'refused']++;
+    this.#tell({ kind: 'consul-call', call });
   }
 
   watched(step: WatchStep): void {

@@ -3,7 +3,6 @@ import { supportedLevels } from '../../../../src/base/feature-levels.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { allCheckers, type CheckerOptions } from '../checkers/all.ts';
 import { KnownMemberships } from '../checkers/known-memberships.ts';
-import { Linearizability } from '../checkers/linearizability.ts';
 import { Memberships } from '../checkers/memberships.ts';
 import { RaftDisks } from '../checkers/raft-disks.ts';
 import { quietMs } from '../checkers/verdicts.ts';
@@ -11,6 +10,7 @@ import { defaultResetBounds, type ResetBounds } from '../checkers/watches.ts';
 import { Workload } from '../clients/workload.ts';
 import { type SimMember, SimCluster } from '../cluster/sim-cluster.ts';
 import type { Life, ServedMember } from '../cluster/sim-member.ts';
+import { ConsulWorkload } from '../consul/workload.ts';
 import { FaultPlan, faultTimes } from '../faults/fault-plan.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import { drainMicrotasks, outsidePromises } from '../world/microtasks.ts';
@@ -77,6 +77,7 @@ export class Simulation {
   readonly #faults: FaultPlan;
   readonly #frontEnds: FrontEnds;
   readonly #workload: Workload;
+  readonly #consul: ConsulWorkload;
   readonly #recorder: RunRecorder;
   readonly #trace: Trace;
   readonly #situations: Situations;
@@ -97,6 +98,7 @@ export class Simulation {
     const cluster = (this.#cluster = new SimCluster({
       ids: plan.ids,
       beginsOlder: plan.beginsOlder,
+      olderLevel: plan.olderLevel,
       setup: plan.setup,
       world: this.world,
       random,
@@ -124,6 +126,7 @@ export class Simulation {
       leavesOut: (ordinal) => options.withoutActions?.has(ordinal) === true,
       onFault: (text) => this.#note('client', text),
     });
+    this.#consul = this.#consulWorkload(options);
     this.#faults = new FaultPlan({
       seed: plan.seed,
       mix: plan.faults,
@@ -150,6 +153,21 @@ export class Simulation {
     ];
   }
 
+  #consulWorkload({ plan, withoutActions }: SimulationOptions): ConsulWorkload {
+    const ordinals = Array.from({ length: plan.consulActions }, (_, i) => plan.work.actions + i);
+    return new ConsulWorkload({
+      seed: plan.seed,
+      world: this.world,
+      http: this.#frontEnds.http,
+      hosts: this.#workload.hostNames,
+      ordinals: ordinals.filter((ordinal) => withoutActions?.has(ordinal) !== true),
+      durationMs: plan.safetyMs,
+      momentsMs: faultTimes({ seed: plan.seed, mix: plan.faults, fromMs: 0, toMs: plan.safetyMs }),
+      onCall: (call) => this.#recorder.consulCall(call),
+      onError: (error) => this.uncaught(error),
+    });
+  }
+
   #checkerOptions(): CheckerOptions {
     const { plan } = this;
     return {
@@ -169,6 +187,7 @@ export class Simulation {
     this.#faults.schedule();
     for (const member of this.#cluster.members) this.#cluster.start(member);
     this.#workload.start();
+    this.#consul.start();
     await this.#advance(plan.safetyMs);
     await this.#liveness();
     if (this.#breach === undefined) {
@@ -210,12 +229,14 @@ export class Simulation {
       member.held = false;
       this.#cluster.start(member);
     }
-    await this.#until('an end of all calls', 90_000, () => this.#recorder.open.size === 0);
+    await this.#until('an end of all calls', 90_000, () => this.#recorder.open.size === 0 && this.#consul.isIdle);
     await this.#until('the members that were ordered', settleMsMax, () => this.#isSettled());
     await this.#until('equal states', 10 * electionTimeoutMs, () => this.#isEqual());
     await this.#disturbChecks();
     // Leases that nobody renews end within a bound, and watches have told all.
     await this.#advance(restMs * this.plan.work.ttlScale);
+    this.#consul.readAll();
+    await this.#until("the last reads of Consul's API", 60_000, () => this.#consul.isIdle);
     await this.#until('equal states at the end', 10 * electionTimeoutMs, () => this.#isEqual());
   }
 
@@ -393,7 +414,7 @@ export class Simulation {
       faults: this.#faults.begun,
       situations: this.#situations.seen,
       traceHash: this.#trace.hash,
-      undecided: this.#observers.find((one) => one instanceof Linearizability)?.undecided ?? '',
+      undecided: this.#observers.find(({ undecided = '' }) => undecided !== '')?.undecided ?? '',
     };
   }
 }

@@ -1,5 +1,6 @@
 import { isMembershipEntry, membershipText, readMembershipEntry } from '../checkers/membership-entry.ts';
 import { settingsText } from '../checkers/printed.ts';
+import { callText } from '../consul/history.ts';
 import type { Action, Observer, Operation, Outcome, SimEvent, WatchStep } from '../types.ts';
 
 /** Tells a run in lines that a person can follow: faults, elections, what clients did, how processes ended. */
@@ -57,6 +58,7 @@ const texts: {
   fault: ({ number, name, text }) => `!! fault ${number} ${name}: ${text}`,
   mended: ({ number, name }) => `   fault ${number} ${name} is over`,
   invoked: ({ operation: { client, number, action } }) => `   ${client} #${number} ${actionText(action)}`,
+  'consul-call': ({ call }) => `   ${callText(call)}`,
   watched: ({ step }) => (step.kind === 'progress' ? undefined : watchText(step)),
   'settings-watched': ({ step: { changed, client, isReset, member, revision, watch } }) => {
     const told = changed.slice(0, toldEventsMax).map(({ name, value, version }) => `${name} ${version}=${value}`);

@@ -24,6 +24,7 @@ export class Trace implements Observer {
     else if (event.kind === 'applied') this.#texts(event.member, event.hash, event.index);
     else if (event.kind === 'committed') this.#texts(event.member, event.entry.hash);
     else if (event.kind === 'watched') this.#texts(event.step.watch, event.step.to, event.step.kind);
+    else if (event.kind === 'consul-call') this.#text(JSON.stringify(event.call.response ?? event.call.error));
     else if (event.kind === 'fault') this.#texts(event.text);
     else if (event.kind === 'down') this.#texts(event.member, event.reason);
     else if (event.kind === 'role') this.#texts(event.member, event.role, event.leader, event.term);
