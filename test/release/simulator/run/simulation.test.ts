@@ -42,6 +42,23 @@ describe('a simulated run', () => {
     expect(first.story.join('\n')).toMatch(/is leader of term/);
   });
 
+  it("repeats exactly with Consul's clients, and each kind of their requests succeeds", async () => {
+    const plan = planRun(seed, 'consul', new SeededRandom(seed));
+    const kinds = new Set<string>();
+    const see = (event: SimEvent): void => {
+      if (event.kind === 'consul-call' && event.call.response?.result === 'ok') kinds.add(event.call.request.kind);
+    };
+    const options = {
+      plan: { ...plan, safetyMs: 20_000, consulActions: 200, faults: { ...plan.faults, count: 3 } },
+      observers: () => [{ name: 'kinds', see }],
+    };
+    const [first, second] = [await new Simulation(options).run(), await new Simulation(options).run()];
+    expect(first).toMatchObject({ breach: undefined, undecided: '', traceHash: second.traceHash });
+    expect([...kinds].sort().join(' ')).toBe(
+      'create-session delete-tree deregister destroy-session get get-session health list register txn update-check write',
+    );
+  });
+
   it('keeps its other faults where one is left out', async () => {
     const [whole, part] = [short(), short([1])];
     await whole.run();
