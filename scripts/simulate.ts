@@ -218,7 +218,7 @@ async function many(options: Options): Promise<number> {
       summary.add(report);
       sayBreach(report);
       if (report.breach !== undefined && options.untilBreach) pool.stop();
-      if (report.breach?.checker === 'worker') return;
+      if (report.breach?.checker === 'worker' || options.untilBreach) return;
       if (report.seed < first || (report.seed - first) % twiceEvery !== 0) return;
       again.set(run, report.traceHash);
       repeats.push({ seed: report.seed, profile: report.profile });

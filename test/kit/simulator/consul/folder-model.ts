@@ -32,6 +32,10 @@ export const folderModel: Model<FolderInput, ConsulResponse, FolderState> = {
     if (content?.session !== input.session) return state;
     return { ended, keys: { ...keys, [input.key]: input.deletes ? undefined : { value: content.value, session: '' } } };
   },
+  isReadOnly: (input, { result }) => {
+    if (input.kind !== 'steps') return input.kind === 'get-session';
+    return result !== 'ok' || input.steps.every(({ verb }) => verb === 'get-or-empty' || verb === 'check-index');
+  },
   identify: stateText,
   describe: (input, output) => `${JSON.stringify(input)} -> ${JSON.stringify(output ?? 'unknown')}`,
   describeState: stateText,
@@ -67,7 +71,8 @@ function afterSteps(
 }
 
 function isAllowed(step: KeyStep, content: KeyContent | undefined): boolean {
-  if ('expected' in step) return isSame(content, step.expected) || (step.verb === 'delete-cas' && !content);
+  if (step.verb === 'cas' || step.verb === 'check-index') return isSame(content, step.expected);
+  if (step.verb === 'delete-cas') return content === undefined || isSame(content, step.expected);
   const holder = content?.session ?? '';
   return !('session' in step) || holder === step.session || (step.verb === 'lock' && holder === '');
 }

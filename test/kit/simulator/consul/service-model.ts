@@ -25,6 +25,7 @@ export const serviceModel: Model<ServiceRequest, ConsulResponse, readonly Regist
         return unreachable(input);
     }
   },
+  isReadOnly: ({ kind }, { result }) => kind === 'health' || result === 'rejected',
   identify: stateText,
   describe: (input, output) => `${JSON.stringify(input)} -> ${JSON.stringify(output ?? 'unknown')}`,
   describeState: stateText,

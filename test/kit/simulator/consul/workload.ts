@@ -29,7 +29,7 @@ interface Target {
 /** Each write with an unknown outcome multiplies the possible orders, so clients then move to a new target. */
 const unknownWritesMax = 4;
 /** Without blocking queries. It keeps an outage from piling up concurrent writes. */
-const requestsPerMemberMax = 6;
+const requestsPerMemberMax = 5;
 const timeoutMs = 20_000;
 
 /** Clients of Consul's API. They compete for one folder of keys and one service at a time. */

@@ -126,11 +126,23 @@ export class KeySearch<Input, Output, State> {
 
   #firstCandidate(): number {
     const first = this.#events.firstStart();
+    if (this.#model.isReadOnly !== undefined) {
+      for (let each = first; each !== none; each = this.#events.nextStart(each))
+        if (this.#isMatchingRead(each)) return each;
+    }
     return first === none ? this.#nextOpen(this.#closedTotal) : first;
+  }
+
+  /** If any order continues from here, so does one that begins with such a read. */
+  #isMatchingRead(candidate: number): boolean {
+    const { input, output } = this.#at(candidate);
+    if (output === undefined || this.#model.isReadOnly?.(input, output) !== true) return false;
+    return this.#model.step(this.#states.state(this.#path.now.state), input, output) !== undefined;
   }
 
   #nextCandidate(candidate: number): number {
     if (!this.#isClosed(candidate)) return this.#nextOpen(candidate + 1);
+    if (this.#isMatchingRead(candidate)) return none;
     const next = this.#events.nextStart(candidate);
     return next === none ? this.#nextOpen(this.#closedTotal) : next;
   }

@@ -35,6 +35,11 @@ export interface Model<Input, Output, State> {
    * does for an instance whose lease may have ended.
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined;
+  /**
+   * True only if the operation, with this output, changes no state at all. The search then orders it as early as it
+   * can and tries nothing else, which keeps many concurrent reads cheap. Not for histories that use `latest`.
+   */
+  isReadOnly?(input: Input, output: Output): boolean;
   /** Equal exactly for equal states. */
   identify(state: State): string | number;
   describe(input: Input, output: Output | undefined): string;

@@ -24,4 +24,5 @@ export const regressionSeeds: readonly SeedRun[] = [
   { seed: 4_711, profile: 'leases' },
   { seed: 4_711, profile: 'watch' },
   { seed: 4_711, profile: 'swarm' },
+  { seed: 3, profile: 'consul' },
 ];
