@@ -84,6 +84,7 @@ export type ReplicaEvent =
       /** The records that it was to change. */
       readonly names: string;
     }
+  | { readonly kind: 'forward-failed'; readonly to: MemberId; readonly problem: string }
   | { readonly kind: 'malformed-forward'; readonly from: MemberId; readonly problem: string };
 
 export interface ReplicaObserver {

@@ -54,6 +54,7 @@ const toldOf: {
     { full: members.join(', ') },
   ],
   'writes-unlimited': ['info', 'takes all writes again'],
+  'forward-failed': ['error', 'a message for a peer could not be encoded, and was dropped'],
   'malformed-forward': ['warn', 'a peer handed on something that is not understood'],
 
   // The place of this member in its cluster.

@@ -45,6 +45,7 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
     case 'malformed-forward':
       return metrics.malformedForwards.inc();
     // Told by the status at each scrape, or by the log alone.
+    case 'forward-failed':
     case 'forming':
     case 'formed':
     case 'recovered':

@@ -148,9 +148,9 @@ export class PeerLink {
     this.#timer = this.#options.clock.nextTurn(() => this.#turned());
   }
 
-  /** Queues all items or none. Returns false if the link is not connected or has no room. */
+  /** Queues all items or none. Returns false if the link is not connected or full, or an item is too large. */
   send(items: readonly Encoded[]): boolean {
-    if (this.#state !== 'connected') return this.drop();
+    if (this.#state !== 'connected' || items.some((item) => this.#isOversized(item))) return this.drop();
     if (!this.#outbox.push(items)) {
       this.#overflowed();
       return this.drop();
@@ -176,6 +176,11 @@ export class PeerLink {
     if (this.#state === 'closed') return;
     this.#endStream();
     this.#reset('closed');
+  }
+
+  #isOversized({ bytes }: Encoded): boolean {
+    const { limits, owner } = this.#options;
+    return bytes > limits.messageBytesMax / 2 && owner.batchHead().length + bytes > limits.messageBytesMax;
   }
 
   #endStream(): void {
@@ -292,7 +297,6 @@ export class PeerLink {
       this.#outbox.unwrittenBytes < limits.unwrittenBytesMax
     ) {
       const { batch, bytes } = this.#outbox.take(owner.batchHead(), limits.batchBytesMax);
-      assert(batch.length <= limits.messageBytesMax, () => `batch of ${batch.length} bytes for a peer`);
       this.#writes += 1;
       stream.write(batch, () => {
         if (this.#stream === stream) this.#written(bytes);

@@ -45,6 +45,7 @@ const renewStatuses = ['renewed', 'unknown', 'unavailable'] as const;
 
 /** The number of the only field is the kind. */
 export function encodeRequest(request: ForwardRequest): Uint8Array {
+  writer.reset();
   switch (request.kind) {
     case 'execute':
       writer.beginMessage(1);
@@ -111,6 +112,7 @@ export function decodeRequest(bytes: Uint8Array): ForwardRequest {
 }
 
 export function encodeAnswer(answer: ForwardAnswer): Uint8Array {
+  writer.reset();
   switch (answer.kind) {
     case 'executed':
       writer.beginMessage(1);

@@ -6,6 +6,7 @@ import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from './forward-codec.ts';
 import type { ForwardAnswer, ForwardRequest } from './forward-codec.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
+import { forwardLimits } from './forward-limits.ts';
 
 /** Open questions of one member. */
 const pendingAsksMax = 65_536;
@@ -32,6 +33,8 @@ export interface ForwarderOptions {
   readonly onRequest: (from: MemberId, request: ForwardRequest, answer: (answer: ForwardAnswer) => void) => void;
   /** A peer has sent invalid bytes. The member continues. */
   readonly onMalformed: (from: MemberId, error: WireError) => void;
+  /** A message for a peer could not be encoded, or is too large. It is dropped, and the member continues. */
+  readonly onFailed?: (peer: MemberId, error: unknown) => void;
 }
 
 /** Carries questions and answers between the serving sides of members. Each question is either answered or lost. */
@@ -68,8 +71,8 @@ export class Forwarder {
   ): boolean {
     if (this.#stopped || this.#asks.size >= pendingAsksMax) return false;
     const id = this.#nextId++;
-    const body = encodeRequest(request);
-    if (!this.#options.forward(to, 0, [{ id, answer: false, body }])) return false;
+    const body = this.#encode(to, encodeRequest, request);
+    if (body === undefined || !this.#options.forward(to, 0, [{ id, answer: false, body }])) return false;
     const ask: Ask = { id, to, onAnswer, isRepeatable, settled: false };
     this.#asks.set(id, ask);
     this.#deadlines.add(ask, this.#nowTick);
@@ -79,7 +82,8 @@ export class Forwarder {
   /** Sends a request without an answer. It is lost silently if the peer is not connected. */
   tell(to: MemberId, request: ForwardRequest): void {
     const id = this.#nextId++;
-    this.#options.forward(to, 0, [{ id, answer: false, body: encodeRequest(request) }]);
+    const body = this.#encode(to, encodeRequest, request);
+    if (body !== undefined) this.#options.forward(to, 0, [{ id, answer: false, body }]);
   }
 
   /** @param boot The boot of the sender. */
@@ -138,10 +142,23 @@ export class Forwarder {
     this.#options.onRequest(from, decodeRequest(item.body), (answer) => {
       assert(!answered, 'a forwarded call is answered once');
       answered = true;
+      // Every kind of request treats an empty response as a lost one, without waiting for its timeout.
+      const body = this.#encode(from, encodeAnswer, answer) ?? encodeAnswer({ kind: 'answered', answer: undefined });
       // Ids begin again at each start, so the answer must only go to the start that has asked. A later start could take
       // it for the answer to another question.
-      this.#options.forward(from, boot, [{ id: item.id, answer: true, body: encodeAnswer(answer) }]);
+      this.#options.forward(from, boot, [{ id: item.id, answer: true, body }]);
     });
+  }
+
+  #encode<Message>(peer: MemberId, encode: (message: Message) => Uint8Array, message: Message): Uint8Array | undefined {
+    try {
+      const body = encode(message);
+      assert(body.length <= forwardLimits.messageBytesMax, () => `message of ${body.length} bytes for a peer`);
+      return body;
+    } catch (error) {
+      this.#options.onFailed?.(peer, error);
+      return undefined;
+    }
   }
 
   #answered(from: MemberId, item: Forwarded): void {

@@ -3,6 +3,7 @@ import { RollcallError } from '../../base/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { decodeCommand } from '../../state-machine/command-codec.ts';
 import type { Command } from '../../state-machine/types.ts';
+import { forwardLimits } from '../forwarding/forward-limits.ts';
 import type { AdminOrders } from '../membership/admin-orders.ts';
 import type { Questions } from '../questions.ts';
 import type { ExecuteOutcome, ForwardAnswer, ForwardedCommand, ForwardRequest } from '../forwarding/forward-codec.ts';
@@ -23,7 +24,12 @@ export interface PeerRequestsOptions {
   /** Commands wait to be proposed. */
   readonly schedule: () => void;
   readonly onFatal: (error: unknown) => void;
+  /** A response could not be made. The member continues. */
+  readonly onFailed: (peer: MemberId, error: unknown) => void;
 }
+
+/** The rest of the message is for the errors of the other commands. */
+const resultsBytesMax = forwardLimits.messageBytesMax - 512 * 1024;
 
 /** Answers the requests from the serving sides of other members. */
 export class PeerRequests {
@@ -59,7 +65,10 @@ export class PeerRequests {
       case 'question':
         this.#options.questions.answer(from, request.topic, request.question).then(
           (found) => answer({ kind: 'answered', answer: found }),
-          (error: unknown) => this.#options.onFatal(error),
+          (error: unknown) => {
+            this.#options.onFailed(from, error);
+            answer({ kind: 'answered', answer: undefined });
+          },
         );
     }
   }
@@ -69,10 +78,15 @@ export class PeerRequests {
     const outcomes: ExecuteOutcome[] = [];
     const nowMs = this.#options.nowMs();
     let open = commands.length;
+    let bytes = 0;
     if (open === 0) answer({ kind: 'executed', outcomes });
     commands.forEach(({ command, remainingMs }, i) => {
       const done = (outcome: ExecuteOutcome): void => {
-        outcomes[i] = outcome;
+        const size = outcome.ok ? outcome.result.length : 0;
+        // Followers of older versions forward commands without regard to the size of their results.
+        const fits = bytes + size <= resultsBytesMax;
+        if (fits) bytes += size;
+        outcomes[i] = fits ? outcome : { ok: false, error: resultDropped() };
         open--;
         if (open === 0) answer({ kind: 'executed', outcomes });
       };
@@ -99,4 +113,8 @@ export class PeerRequests {
       return new RollcallError('MALFORMED_MESSAGE', `a handed-on command is not understood: ${error.message}`);
     }
   }
+}
+
+function resultDropped(): RollcallError {
+  return new RollcallError('OUTCOME_UNKNOWN', 'the result did not fit into the response', { retryAfterMs: 100 });
 }

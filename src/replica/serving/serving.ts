@@ -64,6 +64,7 @@ export class Serving {
       askTimeoutTicks: times.callTimeoutTicks,
       onRequest: (from, request, answer) => this.#requests.handle(from, request, answer),
       onMalformed: (from, error) => options.observer.event({ kind: 'malformed-forward', from, problem: error.message }),
+      onFailed: (to, error) => options.observer.event({ kind: 'forward-failed', to, problem: String(error) }),
     });
     this.#calls = new WriteCalls({
       clock,
@@ -426,6 +427,7 @@ export class Serving {
       },
       schedule: () => this.#schedule(),
       onFatal: (error) => this.onFatal(error),
+      onFailed: (to, error) => this.#options.observer.event({ kind: 'forward-failed', to, problem: String(error) }),
     });
   }
 

@@ -8,6 +8,7 @@ import { type Command, type CommandResult, isRepeatable } from '../../state-mach
 import type { ProposalOutcome } from '../consensus/consensus-turn.ts';
 import { entryWeightMax } from '../entry-weight.ts';
 import type { ExecuteOutcome, ForwardAnswer, ForwardRequest } from '../forwarding/forward-codec.ts';
+import { forwardLimits, resultBytesOf } from '../forwarding/forward-limits.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import type { WriteOutcome } from '../types.ts';
 
@@ -39,6 +40,8 @@ export interface CallTerms {
   readonly isRepeatable?: boolean;
   /** How long the command takes to apply: see entry-weight.ts. Default: 0. */
   readonly weight?: number;
+  /** See `resultBytesOf`. Default: 0. */
+  readonly resultBytes?: number;
 }
 
 const nothing = new Uint8Array(0);
@@ -52,6 +55,10 @@ interface Call {
   readonly deadlineMs: number;
   readonly isRepeatable: boolean;
   readonly weight: number;
+  /** The command and its largest possible result. */
+  readonly forwardBytes: number;
+  /** The forwarding window was full at the last attempt. */
+  isDeferred: boolean;
   /** The call may be in the log. Only its entry or the deadline decides now. */
   proposed: boolean;
   /** A lost leader may have proposed the call. So a later refusal does not prove that it has no effect. */
@@ -92,6 +99,8 @@ export class WriteCalls {
   readonly #deadlines: TickDeadlines<Call>;
   #waiting: Call[] = [];
   #openBytes = 0;
+  /** `forwardBytes` of the calls whose responses are outstanding. */
+  #windowBytes = 0;
   /**
    * Certainly not proposed. They wait for the next tick or leader, since a member that does not lead refuses them at
    * once.
@@ -128,7 +137,11 @@ export class WriteCalls {
         if (outcome.ok) resolve(outcome.result);
         else reject(outcome.error);
       };
-      this.add(encodeCommand(command), 'client', onOutcome, { isRepeatable: isRepeatable(command), ...terms });
+      this.add(encodeCommand(command), 'client', onOutcome, {
+        isRepeatable: isRepeatable(command),
+        resultBytes: resultBytesOf(command),
+        ...terms,
+      });
     });
   }
 
@@ -137,7 +150,7 @@ export class WriteCalls {
     command: Uint8Array,
     source: CallSource,
     onOutcome: (outcome: WriteOutcome) => void,
-    { deadlineMs = Number.POSITIVE_INFINITY, isRepeatable = false, weight = 0 }: CallTerms = {},
+    { deadlineMs = Number.POSITIVE_INFINITY, isRepeatable = false, weight = 0, resultBytes = 0 }: CallTerms = {},
   ): void {
     const call: Call = {
       command,
@@ -146,6 +159,8 @@ export class WriteCalls {
       deadlineMs,
       isRepeatable,
       weight,
+      forwardBytes: command.length + resultBytes,
+      isDeferred: false,
       proposed: false,
       isInDoubt: false,
       settled: false,
@@ -245,7 +260,9 @@ export class WriteCalls {
     const due = this.#deadlines.due(nowTick);
     for (const call of due) {
       if (call.proposed) this.#unknown(call);
-      else this.#fail(call, 'NO_LEADER', 'no leader took the write in time; nothing was proposed', 200);
+      else if (call.isDeferred && this.#leader !== '') {
+        this.#fail(call, 'OVERLOADED', 'too many large writes are waiting; nothing was proposed, try again', 200);
+      } else this.#fail(call, 'NO_LEADER', 'no leader took the write in time; nothing was proposed', 200);
     }
     if (this.#waiting.some((call) => call.settled)) this.#dropSettled();
     if (due.length > 0) this.#dropSettledOrphans();
@@ -287,7 +304,8 @@ export class WriteCalls {
     for (const call of this.#waiting) {
       weight += call.weight;
       if (calls.length > 0 && weight > entryWeightMax) break;
-      if (calls.length > 0 && bytes + call.command.length > writeBounds.batchBytesMax) break;
+      const size = this.#leader === this.#options.memberId ? call.command.length : call.forwardBytes;
+      if (calls.length > 0 && bytes + size > writeBounds.batchBytesMax) break;
       if (calls.length >= writeBounds.batchCommandsMax) break;
       taken++;
       if (call.settled) continue;
@@ -296,7 +314,7 @@ export class WriteCalls {
         continue;
       }
       calls.push(call);
-      bytes += call.command.length;
+      bytes += size;
     }
     this.#waiting.splice(0, taken);
     for (const call of late) {
@@ -331,6 +349,24 @@ export class WriteCalls {
     for (const call of peers) this.#fail(call, 'NOT_PROPOSED', 'this member does not lead', 50);
     if (peers.length > 0) this.#dropSettled();
     if (this.#leader === '') return;
+    const deferred = this.#takeDeferred();
+    this.#forwardWaiting();
+    for (const call of deferred) this.#waiting.push(call);
+  }
+
+  /** Takes the large calls that do not fit into the window. Once they are committed, it is too late to slow them. */
+  #takeDeferred(): Call[] {
+    let bytes = this.#windowBytes;
+    for (const call of this.#waiting) {
+      bytes += call.forwardBytes;
+      call.isDeferred = bytes > forwardLimits.windowBytesMax && call.forwardBytes > forwardLimits.smallBytesMax;
+    }
+    const deferred = this.#waiting.filter((call) => call.isDeferred);
+    if (deferred.length > 0) this.#waiting = this.#waiting.filter((call) => !call.isDeferred);
+    return deferred;
+  }
+
+  #forwardWaiting(): void {
     while (this.#waiting.length > 0) {
       const calls = this.#takeOfOneSort();
       if (calls.length === 0) continue;
@@ -340,13 +376,19 @@ export class WriteCalls {
         kind: 'execute',
         commands: calls.map(({ command, deadlineMs }) => ({ command, remainingMs: deadlineMs - nowMs })),
       };
-      const onAnswer = (answer: ForwardAnswer | undefined): void => this.#answered(calls, answer);
+      const bytes = calls.reduce((sum, call) => sum + call.forwardBytes, 0);
+      const onAnswer = (answer: ForwardAnswer | undefined): void => {
+        this.#windowBytes -= bytes;
+        this.#answered(calls, answer);
+        if (answer !== undefined && this.#waiting[0]?.isDeferred === true) this.dispatch();
+      };
       if (!this.#options.ask(this.#leader, request, onAnswer, calls.some(mayRepeat))) {
         // The leader is not connected. The calls wait for the next tick, or another leader.
         for (const call of calls) call.proposed = false;
         this.#waiting = [...calls, ...this.#waiting];
         return;
       }
+      this.#windowBytes += bytes;
     }
   }
 
