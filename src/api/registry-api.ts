@@ -13,6 +13,7 @@ import type { Admission } from './admission.ts';
 import { checkOwner, methodOf, serviceTarget, writeAllowed } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { readChanges } from './changes-page.ts';
+import { viewRedactor } from './check-headers.ts';
 import { isOfAnother } from './clusters.ts';
 import { filterHash, readPage } from './discover-page.ts';
 import { needFeature } from './caught-up.ts';
@@ -220,8 +221,8 @@ export class ReplicatedRegistryApi implements RegistryApi {
   getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseAnswer> {
     const { consistency, leaseId } = request;
     return this.#admission.run('read', caller, async () => {
-      await this.#checkOwner('GetLease', leaseId, caller);
       await untilFresh(this.#replica, request);
+      await this.#checkOwner('GetLease', leaseId, caller);
       const { state } = this.#replica;
       const lease = state.lease(leaseId);
       if (lease === undefined || lease.ended) throw unknownLease(leaseId);
@@ -243,7 +244,8 @@ export class ReplicatedRegistryApi implements RegistryApi {
       await untilFresh(this.#replica, request, token?.firstRevision);
       this.#access?.check('Discover', caller, () => [serviceTarget(request)]);
       const { state } = this.#replica;
-      const { views, lastId, more } = readPage(state, request, token?.last ?? '');
+      const { views: stored, lastId, more } = readPage(state, request, token?.last ?? '');
+      const views = stored.map(viewRedactor(this.#access, caller, serviceTarget(request)));
       const header = readHeader(this.#replica, request.consistency);
       const firstRevision = token?.firstRevision ?? header.revision;
       const nextPageToken = more ? encodePageToken({ query, firstRevision, last: lastId }) : '';
@@ -302,7 +304,12 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return this.#admission.run('read', caller, async () => {
       await untilFresh(this.#replica, request);
       this.#access?.check('ListChanges', caller, () => [serviceTarget(request)]);
-      return { header: readHeader(this.#replica, request.consistency), ...readChanges(this.#replica.state, request) };
+      const page = readChanges(this.#replica.state, request);
+      const redact = viewRedactor(this.#access, caller, serviceTarget(request));
+      const changes = page.changes.map((event) =>
+        event.kind === 'put' ? { ...event, view: redact(event.view) } : event,
+      );
+      return { header: readHeader(this.#replica, request.consistency), ...page, changes };
     });
   }
 

@@ -14,6 +14,7 @@ import type { Admission } from './admission.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { CallMap } from './call-map.ts';
+import { viewRedactor } from './check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
 import { answerForExplanations, explainInstances } from './explain.ts';
@@ -124,7 +125,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
 
   explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer> {
     return this.#read('Explain', request, request, caller, async () => {
-      const { replica, view } = this.#options;
+      const { access, replica, view } = this.#options;
       const { state } = replica;
       const { namespace, service, id, pageSize, afterId, consistency } = request;
       const one = id === '' ? undefined : state.view(namespace, service, id);
@@ -142,8 +143,9 @@ export class ReplicatedTrafficApi implements TrafficApi {
         degraded: whole.set.degraded,
         drains: [...drainsOf(state.table(drainTableName), namespace, service)],
       };
+      const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
       // Everything above is of one revision; only the reports of the members come later.
-      return { ...answer, instances: await explainInstances(replica, request, views, whole.set.replaced) };
+      return { ...answer, instances: await explainInstances(replica, request, shown, whole.set.replaced) };
     });
   }
 

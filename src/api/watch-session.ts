@@ -6,6 +6,7 @@ import type { Replica } from '../replica/types.ts';
 import type { WatchSink, WatchStream } from '../watch/types.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import { apiBounds } from './bounds.ts';
+import { redactedResponse } from './check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { isOfAnother } from './clusters.ts';
 import { type RemoteWatchParts, RemoteWatches } from './remote-watches.ts';
@@ -115,7 +116,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
 
   /** The hub and the watches of other clusters share the sink. */
   send(response: Uint8Array): boolean {
-    return (this.#isWritable = this.#sink.send(response));
+    return (this.#isWritable = this.#sink.send(redactedResponse(this.#access, this.#caller, response)));
   }
 
   drained(): void {

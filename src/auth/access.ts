@@ -58,6 +58,8 @@ interface Rules {
   readonly revision: number;
   readonly enforcement: Enforcement;
   readonly byIdentity: ReadonlyMap<string, readonly Rule[]>;
+  /** Hashes of the tokens that were found at this revision. */
+  readonly validTokens: Set<string>;
 }
 
 const noRules: readonly Rule[] = [];
@@ -71,7 +73,7 @@ export class Access {
   readonly #options: AccessOptions;
   readonly #administrators: ReadonlySet<string>;
   #permissions: Permissions = permissions;
-  #rules: Rules = { revision: -1, enforcement: 'off', byIdentity: new Map() };
+  #rules: Rules = { revision: -1, enforcement: 'off', byIdentity: new Map(), validTokens: new Set() };
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -170,6 +172,11 @@ export class Access {
     return this.enforcement !== 'on' || this.may(identity.actor, 'read', target);
   }
 
+  /** Whether the caller may see the headers of this service's health checks. */
+  seesCheckHeaders(identity: Identity, target: string): boolean {
+    return this.enforcement !== 'on' || (this.may(identity.actor, 'register', target) && !this.#isRevoked(identity));
+  }
+
   /**
    * Whether the caller may renew, use and end a lease: it is theirs, or nobody's, or they may operate everything; or
    * rights are not enforced. The state must know the lease.
@@ -178,7 +185,11 @@ export class Access {
     const { enforcement } = this;
     if (enforcement === 'off') return true;
     const owner = this.#options.state().leaseOwner(leaseId);
-    if (owner === '' || owner === actor || this.may(actor, 'operate', everything)) return true;
+    if (owner === '' || owner === actor) return true;
+    if (this.may(actor, 'operate', everything)) {
+      if (uses !== undefined) uses.hasForeignLease = true;
+      return true;
+    }
     const isEnforced = enforcement === 'on';
     const error = notOwned(leaseId);
     this.#options.onRefused({ method, actor, origin, target: '', error, isEnforced });
@@ -212,16 +223,17 @@ export class Access {
 
   /** The same after a change of the rules; undefined: it may go on. */
   endOf(identity: Identity): RollcallError | undefined {
-    const { actor, tokenHash, uses } = identity;
+    const { actor, uses } = identity;
     const again = 'open the stream again';
     const expired = this.expiryOf(identity);
     if (expired !== undefined) return expired;
-    if (tokenHash !== undefined && tokenIn(this.#table, tokenHash) === undefined) {
+    if (this.#isRevoked(identity)) {
       return changed(`the token of ${actor} was revoked: ${again} with another one`);
     }
     if (uses === undefined || this.enforcement !== 'on') return undefined;
     const isLost =
       uses.isUnchecked ||
+      (uses.hasForeignLease && !this.may(actor, 'operate', everything)) ||
       [...uses].some(([method, target]) => {
         return this.#firstRefused(method as MethodName, identity, target === '' ? [] : [target]) !== undefined;
       });
@@ -237,6 +249,23 @@ export class Access {
 
   get #table(): ReturnType<Registry['table']> {
     return this.#options.state().table(accessTableName);
+  }
+
+  #isRevoked({ tokenHash }: Identity): boolean {
+    if (tokenHash === undefined) return false;
+    const { validTokens } = this.#present();
+    if (!validTokens.has(tokenHash) && tokenIn(this.#table, tokenHash) !== undefined) validTokens.add(tokenHash);
+    return !validTokens.has(tokenHash);
+  }
+
+  /** A request is identified when it arrives, and may then wait, for example until a lagging member has caught up. */
+  #lostCredential(identity: Identity): RollcallError | undefined {
+    const { actor, expiresMs, uses } = identity;
+    const isExpired = expiresMs !== undefined && expiresMs <= this.#options.wallMs();
+    if (!isExpired && !this.#isRevoked(identity)) return undefined;
+    const message = `the credential of ${actor} ${isExpired ? 'has expired' : 'was revoked'}; use another one`;
+    // The client of a stream may have a newer credential already.
+    return uses === undefined ? unauthenticated(message) : changed(message);
   }
 
   /** Members trust one another, and could write by their own port. */
@@ -268,7 +297,7 @@ export class Access {
         else known.push(...rules);
       }
     }
-    this.#rules = { revision, enforcement: enforcementIn(table), byIdentity };
+    this.#rules = { revision, enforcement: enforcementIn(table), byIdentity, validTokens: new Set() };
     return this.#rules;
   }
 
@@ -279,7 +308,7 @@ export class Access {
   ): { readonly target: string; readonly error: RollcallError } | undefined {
     const permission = must(this.#permissions[method], method);
     if (permission.on === 'anybody') return undefined;
-    const { actor, problem } = identity;
+    const { actor, problem = this.#lostCredential(identity) } = identity;
     if (problem !== undefined) return { target: targets[0] ?? '', error: problem };
     // Whose a lease is, `owns` decides.
     const verb = 'verb' in permission ? permission.verb : undefined;

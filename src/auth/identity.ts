@@ -22,6 +22,8 @@ const usesMax = 1_000;
 
 /** What a stream was allowed to do: a method and a service for each. */
 export class StreamUses {
+  /** It uses the lease of another identity, which only operators may do. */
+  hasForeignLease = false;
   readonly #uses = new Map<string, readonly [method: string, target: string]>();
   #isUnchecked = false;
 
