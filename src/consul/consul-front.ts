@@ -36,7 +36,7 @@ import { encodedBody } from './response-body.ts';
 import { responseBounds, type ResponseResources, ResponseWork } from './response-work.ts';
 import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
 import { SessionPaths } from './session-paths.ts';
-import { TimeSlices } from './time-slices.ts';
+import { TimeSlices } from '../base/time-slices.ts';
 import { Transactions } from './transactions.ts';
 import { Waiting, type WaitingOptions } from './waiting.ts';
 

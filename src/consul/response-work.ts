@@ -1,6 +1,6 @@
 import { RollcallError } from '../base/errors.ts';
 import type { Holding, SharedQuota } from '../base/shared-quota.ts';
-import type { TimeSlices } from './time-slices.ts';
+import type { TimeSlices } from '../base/time-slices.ts';
 
 export const responseBounds = {
   /** The memory that all responses of a member hold until their clients have read them. */

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ServiceSet } from '../../../src/api/service-sets.ts';
 import { SharedQuota } from '../../../src/base/shared-quota.ts';
 import { ResponseWork } from '../../../src/consul/response-work.ts';
-import { TimeSlices } from '../../../src/consul/time-slices.ts';
+import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { SharedAnswers } from '../../../src/consul/shared-answers.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from './clock.ts';
 
 const sliceMs = 4;
 /** A response that needs at most this many slices runs to its end before the next one starts, which saves memory. */
