@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts';
 import { RollcallError } from '../base/errors.ts';
-import { anonymous } from '../auth/identity.ts';
+import { anonymous, type Identity } from '../auth/identity.ts';
+import { quotaKeyOf, type QuotaUsage } from '../base/shared-quota.ts';
 import { apiBounds } from './bounds.ts';
 
 /**
@@ -14,17 +15,20 @@ export type CallKind = keyof typeof reserves;
 export interface AdmissionOptions {
   /** Reads in flight. Default `apiBounds.callsInFlightMax`. */
   readonly callsMax?: number | undefined;
-  /** Calls of one identity; those without a credential count as different callers. Default: half of `callsMax`. */
+  /** Calls of one identity; an address without a credential may borrow more. Default: half of `callsMax`. */
   readonly callsPerIdentityMax?: number | undefined;
 }
 
 /** Limits the calls that a member handles at once: further calls are refused before they cost anything. */
-export class Admission {
+export class Admission implements QuotaUsage {
   readonly #callsMax: number;
   readonly #perIdentityMax: number;
   /** No entry is zero. */
-  readonly #byActor = new Map<string, number>();
+  readonly #byCaller = new Map<string, number>();
   #calls = 0;
+  /** Calls of addresses beyond their share. A call cannot be evicted, so these do not count against other callers. */
+  #borrowed = 0;
+  #rejections = 0;
 
   constructor({ callsMax = apiBounds.callsInFlightMax, callsPerIdentityMax }: AdmissionOptions = {}) {
     this.#callsMax = callsMax;
@@ -35,34 +39,50 @@ export class Admission {
     return this.#calls;
   }
 
+  get used(): number {
+    return this.#calls;
+  }
+
+  get limit(): number {
+    return this.#callsMax;
+  }
+
+  get rejections(): number {
+    return this.#rejections;
+  }
+
   /** Runs `call`, which counts until its promise is settled. Rejects with OVERLOADED if there are too many. */
-  async run<T>(kind: CallKind, { actor }: { readonly actor: string }, call: () => Promise<T>): Promise<T> {
-    if (this.#calls >= Math.ceil(reserves[kind] * this.#callsMax)) {
-      throw overloaded(`this member already handles ${this.#calls} calls; try again, or another member`);
+  async run<T>(kind: CallKind, caller: Identity, call: () => Promise<T>): Promise<T> {
+    const key = quotaKeyOf(caller);
+    const own = this.#byCaller.get(key) ?? 0;
+    const borrows = own >= this.#perIdentityMax;
+    if (this.#calls - (borrows ? 0 : this.#borrowed) >= Math.ceil(reserves[kind] * this.#callsMax)) {
+      throw this.#rejected(`this member already handles ${this.#calls} calls; try again, or another member`);
     }
-    const isKnown = actor !== anonymous;
-    const own = isKnown ? (this.#byActor.get(actor) ?? 0) : 0;
-    if (isKnown && own >= this.#perIdentityMax) {
-      throw overloaded(`this member already handles ${own} calls of ${actor}, the maximum; wait for some`);
+    if (borrows && caller.actor !== anonymous) {
+      throw this.#rejected(`this member already handles ${own} calls of ${key}, the maximum; wait for some`);
     }
     this.#calls++;
-    if (isKnown) this.#byActor.set(actor, own + 1);
+    if (borrows) this.#borrowed++;
+    this.#byCaller.set(key, own + 1);
     try {
       return await call();
     } finally {
-      this.#calls--;
-      if (isKnown) this.#ended(actor);
+      this.#ended(key);
     }
   }
 
-  #ended(actor: string): void {
-    const left = (this.#byActor.get(actor) ?? 0) - 1;
+  #ended(key: string): void {
+    const left = (this.#byCaller.get(key) ?? 0) - 1;
     assert(left >= 0, 'more calls ended than begun');
-    if (left === 0) this.#byActor.delete(actor);
-    else this.#byActor.set(actor, left);
+    this.#calls--;
+    if (left >= this.#perIdentityMax) this.#borrowed--;
+    if (left === 0) this.#byCaller.delete(key);
+    else this.#byCaller.set(key, left);
   }
-}
 
-function overloaded(message: string): RollcallError {
-  return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+  #rejected(message: string): RollcallError {
+    this.#rejections++;
+    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+  }
 }

@@ -1,6 +1,7 @@
 import type { GuardedMethod } from '../auth/permissions.ts';
 import { InvariantError } from '../base/assert.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
+import type { Quotas } from '../base/shared-quota.ts';
 import type { Replica } from '../replica/types.ts';
 import {
   type ConfigCommand,
@@ -43,6 +44,8 @@ import type { Caller, Header } from './types.ts';
 
 export interface ConfigApiOptions extends TableWatchParts {
   readonly admission: Admission;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
 }
 
 interface Change extends ConfigCommand {

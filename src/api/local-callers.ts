@@ -1,6 +1,7 @@
 import type { Access } from '../auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
+import { type Holding, quotaKeyOf, Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
@@ -10,6 +11,8 @@ import type { Caller } from './types.ts';
 export interface LocalCallersOptions {
   readonly state: () => Registry;
   readonly clock: Clock;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Undefined: everybody may do everything. */
   readonly access: Access | undefined;
   readonly sessions: () => Iterable<LeaseHolder>;
@@ -18,6 +21,7 @@ export interface LocalCallersOptions {
 interface Report extends ReportCallsRequest {
   readonly identity: string;
   readonly untilMs: number;
+  readonly holding: Holding;
 }
 
 /** A lease with more instances is that of a tool, which registers for others. */
@@ -32,11 +36,12 @@ export class LocalCallers {
   readonly #sources: (() => Iterable<Follower>)[] = [];
   /** The last of each connection, the oldest first. */
   readonly #reports = new Map<string, Report>();
-  #digests = 0;
+  readonly #digests: SharedQuota;
   readonly #renewers = new Map<string, LeaseHolder & { readonly atMs: number }>();
 
   constructor(options: LocalCallersOptions) {
     this.#options = options;
+    this.#digests = (options.quotas ?? new Quotas()).create('call_digests', apiBounds.mapDigestsMax);
   }
 
   addFollowers(source: () => Iterable<Follower>): void {
@@ -64,14 +69,15 @@ export class LocalCallers {
       this.#forget(other);
     }
     const digests = request.digests.filter(({ target }) => this.#may(identity, 'read', target));
-    if (this.#digests + digests.length > mapDigestsMax) {
+    const nextMs = Math.max(mapReportMsMin, Math.ceil((this.#reports.size * 1_000) / mapReportsPerSecond));
+    if (digests.length === 0) return nextMs;
+    const key = quotaKeyOf({ actor: identity, origin });
+    const holding = this.#digests.acquire(key, () => this.#forget(origin), digests.length);
+    if (holding === undefined) {
       const message = `this member has ${mapDigestsMax} digests of calls, the maximum; report again later`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: mapReportMsMin });
     }
-    const nextMs = Math.max(mapReportMsMin, Math.ceil((this.#reports.size * 1_000) / mapReportsPerSecond));
-    if (digests.length === 0) return nextMs;
-    this.#reports.set(origin, { ...request, digests, identity, untilMs: nowMs + nextMs + lateMs });
-    this.#digests += digests.length;
+    this.#reports.set(origin, { ...request, digests, holding, identity, untilMs: nowMs + nextMs + lateMs });
     return nextMs;
   }
 
@@ -140,7 +146,7 @@ export class LocalCallers {
   }
 
   #forget(origin: string): void {
-    this.#digests -= this.#reports.get(origin)?.digests.length ?? 0;
+    this.#reports.get(origin)?.holding.release();
     this.#reports.delete(origin);
   }
 }

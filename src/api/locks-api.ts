@@ -3,6 +3,7 @@ import { InvariantError } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { invalidField, type Reason, RollcallError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
+import type { Quotas } from '../base/shared-quota.ts';
 import { untilCalled } from '../base/until-called.ts';
 import type { Replica } from '../replica/types.ts';
 import {
@@ -36,6 +37,7 @@ import type {
   UnlockAnswer,
   UnlockRequest,
 } from './lock-types.ts';
+import { LockWaiters } from './lock-waiters.ts';
 import { seenRecords } from './seen-records.ts';
 import { tableChange } from './table-change.ts';
 import type { Caller } from './types.ts';
@@ -54,6 +56,8 @@ export interface LocksApiOptions {
   readonly admission: Admission;
   readonly clock: Clock;
   readonly random: Random;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
 }
@@ -76,9 +80,12 @@ interface Place extends LockRequest {
 /** Locks of a cluster: who gets one is decided by the log, in the order of the calls. */
 export class ReplicatedLocksApi implements LocksApi {
   readonly #options: LocksApiOptions;
+  readonly #waiters: LockWaiters;
 
   constructor(options: LocksApiOptions) {
     this.#options = options;
+    this.#waiters = new LockWaiters(lockLimits.waitersMax, () => options.replica.state, options.clock);
+    options.quotas?.add('lock_waiters', this.#waiters);
   }
 
   async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer> {
@@ -86,7 +93,7 @@ export class ReplicatedLocksApi implements LocksApi {
     const { leaseId, name, namespace, reason, waitMs } = request;
     const endMs = clock.monotonicMs() + (waitMs ?? Infinity);
     await needFeature(replica, 'name', 'configuration');
-    await checkCaughtUp(replica, () => this.#checkRoom());
+    await checkCaughtUp(replica, () => this.#checkRoom(caller));
     await checkOwner(access, { replica, caller, method: 'Lock' }, leaseId);
     const call = 1 + random.below('lock-call', 2 ** 48);
     const { actor: identity, origin } = caller;
@@ -245,11 +252,12 @@ export class ReplicatedLocksApi implements LocksApi {
     });
   }
 
-  #checkRoom(): void {
-    const { held, waiting } = countLocks(this.#table);
+  #checkRoom(caller: Caller): void {
+    const { held } = countLocks(this.#table);
     const { locksMax, waitersMax } = lockLimits;
     if (held >= locksMax) throw invalidField('name', `the cluster has ${locksMax} locks, the maximum; release some`);
-    if (waiting < waitersMax) return;
+    if (this.#waiters.admit(caller)) return;
+    this.#waiters.rejections += 1;
     const message = `${waitersMax} calls wait for locks already, the maximum; try again later`;
     throw new RollcallError('OVERLOADED', message, { retryAfterMs: lookMs });
   }

@@ -20,7 +20,7 @@ export interface ServiceViewOptions {
 /** A question with everybody who waits for another answer to it. */
 interface Followed {
   readonly question: ServiceQuestion;
-  readonly readers: Set<(answer: ServiceSet) => void>;
+  readonly readers: Set<() => void>;
   answer: ServiceSet;
 }
 
@@ -63,7 +63,7 @@ export class ServiceView {
   async next(question: ServiceQuestion, revision: number, caller: Identity, signal: AbortSignal): Promise<ServiceSet> {
     const present = this.of(question, caller);
     if (present.revision > revision) return present;
-    await untilCalled((listener) => this.#follow(question, present, listener), signal);
+    await untilCalled<void>((listener) => this.#follow(question, present, listener), signal);
     // The caller may have waited for hours, and lost the right meanwhile.
     return this.of(question, caller);
   }
@@ -73,7 +73,7 @@ export class ServiceView {
     return this.#follow(question, this.read(question), reader);
   }
 
-  #follow(question: ServiceQuestion, answer: ServiceSet, reader: (answer: ServiceSet) => void): () => void {
+  #follow(question: ServiceQuestion, answer: ServiceSet, reader: () => void): () => void {
     const { namespace, service } = question;
     const services = entryOf(this.#followed, namespace, () => new Map<string, Map<string, Followed>>());
     const questions = entryOf(services, service, () => new Map<string, Followed>());
@@ -102,11 +102,12 @@ export class ServiceView {
   #look(questions: ReadonlyMap<string, Followed>): void {
     for (const followed of questions.values()) {
       const { answer: before, question, readers } = followed;
-      followed.answer = this.read(question);
-      const { answer } = followed;
-      const isSame =
-        offersSame(before, answer) && (question.everything !== true || answer.revision === before.revision);
-      if (!isSame) for (const reader of readers) reader(answer);
+      // Every change concerns these readers, so apply need not wait for their questions, of which there may be thousands.
+      if (question.everything !== true) {
+        followed.answer = this.read(question);
+        if (offersSame(before, followed.answer)) continue;
+      }
+      for (const reader of readers) reader();
     }
   }
 }

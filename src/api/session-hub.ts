@@ -2,6 +2,7 @@ import type { Access } from '../auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
+import { quotaKeyOf, Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import type { Replica } from '../replica/types.ts';
 import type { SessionChange } from '../state-machine/types.ts';
 import { apiBounds } from './bounds.ts';
@@ -21,6 +22,8 @@ export interface SessionHubOptions {
   readonly random: Random;
   /** A broken invariant in what runs by itself: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Default 50,000. */
   readonly streamsMax?: number;
 }
@@ -33,13 +36,14 @@ export class SessionHub {
   readonly #options: SessionHubOptions;
   readonly #renewals: SessionRenewals;
   readonly #slots = new SessionSlots();
-  readonly #streams = new Set<HubSession>();
+  readonly #streams: SharedQuota;
   /** The attached streams; if a session has two, the later one. */
   readonly #attached = new Map<number, HubSession>();
 
   constructor(options: SessionHubOptions) {
     this.#options = options;
-    const { replica, clock } = options;
+    const { replica, clock, quotas = new Quotas(), streamsMax = apiBounds.sessionStreamsMax } = options;
+    this.#streams = quotas.create('session_streams', streamsMax);
     this.#renewals = new SessionRenewals(replica, clock);
     replica.onApplied(({ sessions }) => this.#tell(sessions));
     replica.onReplaced(() => this.#compare());
@@ -47,7 +51,7 @@ export class SessionHub {
 
   /** Streams that are open, attached or not yet. */
   get streams(): number {
-    return this.#streams.size;
+    return this.#streams.used;
   }
 
   /** The connection of each session. */
@@ -58,12 +62,10 @@ export class SessionHub {
 
   /** @throws RollcallError OVERLOADED above `streamsMax` */
   open(request: SessionOpenRequest, sink: SessionSink, caller: Caller): SessionCall {
-    const { streamsMax = apiBounds.sessionStreamsMax } = this.#options;
-    if (this.#streams.size >= streamsMax) {
-      const message = `this member already has ${streamsMax} session streams, the maximum; use another member`;
-      throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
-    }
-    const session = new HubSession({
+    // The client of an evicted stream resumes its session on another member.
+    const holding = this.#streams.acquire(quotaKeyOf(caller), () => session.fail(this.#full()));
+    if (holding === undefined) throw this.#full();
+    const session: HubSession = new HubSession({
       replica: this.#options.replica,
       access: this.#options.access,
       clock: this.#options.clock,
@@ -76,17 +78,21 @@ export class SessionHub {
         this.#attached.set(sessionId, session);
       },
       onOver: (sessionId) => {
-        this.#streams.delete(session);
+        holding.release();
         if (this.#attached.get(sessionId) === session) this.#attached.delete(sessionId);
       },
       onFatal: this.#options.onFatal,
     });
-    this.#streams.add(session);
     // An open with an unknown outcome is retried: without a request id, that could create a second session.
     const { requestId } = request;
     const own = Buffer.from(this.#options.random.bytes('session-open', openIdBytes)).toString('hex');
     session.begin(requestId === '' && request.sessionId === 0 ? { ...request, requestId: own } : request);
     return session;
+  }
+
+  #full(): RollcallError {
+    const message = `this member already has ${this.#streams.limit} session streams, the maximum; use another member`;
+    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
   }
 
   #tell(changes: readonly SessionChange[]): void {

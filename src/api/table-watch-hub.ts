@@ -2,6 +2,7 @@ import type { Access } from '../auth/access.ts';
 import type { GuardedMethod } from '../auth/permissions.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
+import { quotaKeyOf, Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import { recordsWith, type TableChange, type TableReader, type TableRecord } from '../state-machine/table.ts';
 import { apiBounds } from './bounds.ts';
 import { changeOrTime, type FollowedReplica } from './change-or-time.ts';
@@ -12,6 +13,8 @@ import type { Caller, Header } from './types.ts';
 export interface TableWatchParts {
   readonly replica: FollowedReplica;
   readonly clock: Clock;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
 }
@@ -56,10 +59,11 @@ const { configWatchAgeMsMax, configWatchesMax, configWatchPartBytesMax } = apiBo
 /** The watches of one table on this member. */
 export class TableWatchHub {
   readonly #parts: TableWatchParts;
-  #count = 0;
+  readonly #quota: SharedQuota;
 
   constructor(parts: TableWatchParts) {
     this.#parts = parts;
+    this.#quota = (parts.quotas ?? new Quotas()).create('config_watches', configWatchesMax);
   }
 
   /**
@@ -74,10 +78,12 @@ export class TableWatchHub {
   ): AsyncGenerator<TableBatch<Entry>, void> {
     const { access, replica } = this.#parts;
     const { method, noun, target } = watched;
-    if (this.#count >= configWatchesMax) {
-      throw overloaded(`this member has ${configWatchesMax} watches of ${noun}, the maximum; ask another`);
-    }
-    this.#count += 1;
+    const full = (): RollcallError =>
+      overloaded(`this member has ${configWatchesMax} watches of ${noun}, the maximum; ask another`);
+    // An evicted watch ends at its next change or progress message.
+    const evicted = new AbortController();
+    const holding = this.#quota.acquire(quotaKeyOf(caller), () => evicted.abort(full()));
+    if (holding === undefined) throw full();
     const records = new WatchedRecords(this.#parts, watched);
     try {
       await untilFresh(replica, { consistency: 'linearizable', minRevision: 0 });
@@ -92,6 +98,7 @@ export class TableWatchHub {
       else yield* records.all(resumeRevision === 0 ? 'snapshot' : 'reset');
       for (let isDue = isKnown; !signal.aborted; isDue = await records.changeOrTime(signal)) {
         replica.assertServing();
+        evicted.signal.throwIfAborted();
         if (isDue && replica.ageMs() > configWatchAgeMsMax) throw cutOff();
         const changes = records.changes();
         if (changes === 'forgotten') yield* records.all('reset');
@@ -100,7 +107,7 @@ export class TableWatchHub {
       }
     } finally {
       records.close();
-      this.#count -= 1;
+      holding.release();
     }
   }
 }

@@ -1,8 +1,8 @@
 // Assertions stay on in production: a broken invariant must stop the member before it can be acknowledged or stored.
 
 /**
- * A relation that the code relies on does not hold, which is a fault of ours and of nobody's input. Never caught to go
- * on: whoever sees one ends the process.
+ * A relation that the code relies on does not hold, which is a fault of ours and of nobody's input. It ends the
+ * process, except while a request is served: no state is at risk then, so only that request fails.
  */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';

@@ -121,6 +121,11 @@ export class RollcallError extends Error {
   }
 }
 
+/** What a caller gets for a bug in the member. The details are only in the log. */
+export function internalError(): RollcallError {
+  return new RollcallError('INTERNAL', 'internal error; see the log of this member, or try another one');
+}
+
 /** INVALID_FIELD for one field: what is wrong with it, and what is allowed. */
 export function invalidField(field: string, problem: string): RollcallError {
   return new RollcallError('INVALID_FIELD', `${field}: ${problem}`, { field });

@@ -87,12 +87,19 @@ export class SharedQuota {
   }
 }
 
+export type QuotaUsage = Pick<SharedQuota, 'limit' | 'rejections' | 'used'>;
+
 /** The shared quotas of a member, by the label that they have in its metrics. */
 export class Quotas {
-  readonly #byName = new Map<string, SharedQuota>();
+  readonly #byName = new Map<string, QuotaUsage>();
 
-  get all(): ReadonlyMap<string, SharedQuota> {
+  get all(): ReadonlyMap<string, QuotaUsage> {
     return this.#byName;
+  }
+
+  /** For a quota whose holdings cannot be evicted, and which has its own rule. */
+  add(name: string, usage: QuotaUsage): void {
+    this.#byName.set(name, usage);
   }
 
   create(name: string, limit: number): SharedQuota {

@@ -39,6 +39,16 @@ export class TimeSlices {
     if (this.#short.length > 0 && !this.isUsedUp) this.#short.shift()?.();
   }
 
+  /** Runs one short step of a response, in a later turn if this one has no time left. */
+  async run<T>(step: () => T): Promise<T> {
+    if (this.isUsedUp) await this.next(0);
+    try {
+      return step();
+    } finally {
+      this.passOn();
+    }
+  }
+
   #begin(): number {
     this.#endMs = this.#clock.monotonicMs() + sliceMs;
     this.#clock.nextTurn(() => {

@@ -193,11 +193,12 @@ export class WireWriter {
     return new Uint8Array(this.#memory, this.#memoryOffset, this.#length);
   }
 
-  /** Forgets what was written. */
-  reset(): void {
+  /** Forgets what was written. Start each message of a shared writer with it: the last one may have failed halfway. */
+  reset(): this {
     this.#length = 0;
     if (this.#open.length > 0) this.#open.length = 0;
     if (this.#buffer.length > bytesKeptMax) this.#resize(256);
+    return this;
   }
 
   /** False: the text is not ASCII, and nothing was written. */

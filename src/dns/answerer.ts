@@ -73,6 +73,11 @@ export class DnsAnswerer {
     return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
   }
 
+  /** SERVFAIL, after which a resolver asks another member. */
+  failure(query: Query): DnsAnswer {
+    return finished(new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 }), 'SERVFAIL');
+  }
+
   /** @param labels Without the domain. */
   #ofName(
     response: DnsResponse,

@@ -2,6 +2,7 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../base/clock.ts';
+import { Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import type { Network } from '../health/targets.ts';
 import type { Asker, DnsAnswer, DnsAnswerer } from './answerer.ts';
 import { NetworkBounds } from './network-bounds.ts';
@@ -11,12 +12,16 @@ import { readQuery, type ResponseCode } from './query.ts';
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
 
 export interface DnsServerOptions {
-  readonly answerer: Pick<DnsAnswerer, 'answer' | 'refusal'>;
+  readonly answerer: Pick<DnsAnswerer, 'answer' | 'failure' | 'refusal'>;
   readonly clock: Clock;
   readonly networks: readonly Network[];
   /** Of each network, over UDP and again over TCP. */
   readonly queriesPerSecondMax: number;
   readonly onQuery: (outcome: QueryOutcome, address: string) => void;
+  /** A bug has failed a query. */
+  readonly onError: (error: unknown) => void;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
 }
 
 export const dnsLimits = {
@@ -35,12 +40,14 @@ export class DnsServer {
   /** Anybody can forge the sender of UDP: that must not use up what real clients get over TCP. */
   readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkBounds>>;
   readonly #connections = new Set<Socket>();
+  readonly #quota: SharedQuota;
   #tcp: Server | undefined;
   #udp: UdpSocket | undefined;
   #limited = 0;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
+    this.#quota = (options.quotas ?? new Quotas()).create('dns_connections', dnsLimits.connectionsMax);
     const bounds = (): NetworkBounds => new NetworkBounds(options.networks, options.queriesPerSecondMax, options.clock);
     this.#bounds = { udp: bounds(), tcp: bounds() };
   }
@@ -66,7 +73,6 @@ export class DnsServer {
 
   async #listen(host: string, wanted: number): Promise<number> {
     const tcp = (this.#tcp = createServer({ noDelay: true }, (socket) => this.#accept(socket)));
-    tcp.maxConnections = dnsLimits.connectionsMax;
     await once(tcp.listen({ host, port: wanted }), 'listening');
     const { address, family, port } = tcp.address() as AddressInfo;
     const udp = (this.#udp = createSocket(family === 'IPv6' ? 'udp6' : 'udp4'));
@@ -92,6 +98,8 @@ export class DnsServer {
       socket.destroy();
       return;
     }
+    const holding = this.#quota.acquire(address, () => socket.destroy());
+    if (holding === undefined) return void socket.destroy();
     const idle = (): Timer => clock.setTimer(dnsLimits.idleMsMax, () => socket.destroy(), { unref: true });
     let timer = idle();
     let unread: Buffer = Buffer.alloc(0);
@@ -118,13 +126,14 @@ export class DnsServer {
     });
     socket.on('close', () => {
       timer.cancel();
+      holding.release();
       this.#connections.delete(socket);
     });
   }
 
   /** Returns false if the bytes are no query of a listed network. */
   #answer(bytes: Buffer, asker: Asker, send: (answer: Buffer) => void): boolean {
-    const { answerer, clock, onQuery } = this.#options;
+    const { answerer, clock, onError, onQuery } = this.#options;
     const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
     if (allowance === undefined) onQuery('unlisted', asker.address);
     const query = allowance && readQuery(bytes);
@@ -139,11 +148,20 @@ export class DnsServer {
       onQuery(code, asker.address);
       send(answer);
     };
+    const fail = (error: unknown): void => {
+      onError(error);
+      end(answerer.failure(query));
+    };
     const startMs = clock.monotonicMs();
-    const answer = answerer.answer(query, asker);
-    allowance.spend(clock.monotonicMs() - startMs);
-    if (answer instanceof Promise) void answer.then(end);
-    else end(answer);
+    try {
+      const answer = answerer.answer(query, asker);
+      allowance.spend(clock.monotonicMs() - startMs);
+      if (answer instanceof Promise) answer.then(end, fail).catch(onError);
+      else end(answer);
+    } catch (error) {
+      allowance.spend(clock.monotonicMs() - startMs);
+      fail(error);
+    }
     return true;
   }
 }

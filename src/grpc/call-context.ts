@@ -4,9 +4,10 @@ import { anonymous, StreamUses } from '../auth/identity.ts';
 import { assert } from '../base/assert.ts';
 import type { SpanSource } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
-import { RollcallError } from '../base/errors.ts';
+import { internalError, RollcallError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
 import type { Caller } from '../api/types.ts';
+import type { SharedQuota } from '../base/shared-quota.ts';
 import { type Callers, type CredentialedCall } from './callers.ts';
 import type { GrpcLimits } from './limits.ts';
 import type { CallOutcome, GrpcObserver, MethodName } from './observer.ts';
@@ -18,8 +19,10 @@ export interface CallContext {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
   readonly observer: GrpcObserver;
-  /** Called for a bug in this program: the owner ends the process. */
-  readonly onFatal: (error: unknown) => void;
+  /** Called for a bug in this program: only the call fails, and the owner logs the error. */
+  readonly onError: (error: unknown) => void;
+  /** For large unary responses that their clients have not read yet. Default: no limit. */
+  readonly responseBytes?: SharedQuota;
   /** Whether the member listens only on loopback. Default: it does not. */
   readonly isLoopbackOnly?: () => boolean;
   /** Default: nobody is known. */
@@ -95,14 +98,11 @@ export function msLeft(context: CallContext, call: AnyCall): number {
   return Number(call.getDeadline()) - context.clock.wallMs();
 }
 
-/**
- * The error that the caller gets. Anything except a RollcallError is a broken invariant: the owner ends the process,
- * and the caller gets no details.
- */
+/** The error that the caller gets. Anything except a RollcallError is a bug, of which the caller gets no details. */
 export function toCallerError(context: CallContext, error: unknown): RollcallError {
   if (error instanceof RollcallError) return error;
-  context.onFatal(error);
-  return new RollcallError('INTERNAL', 'internal fault: the member stops; see its log, and use another');
+  context.onError(error);
+  return internalError();
 }
 
 /** How a call ended for its client: an answer that came too late is not a success. */

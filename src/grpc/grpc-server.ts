@@ -1,4 +1,5 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
+import { responseLimits } from '../api/response-limits.ts';
 import type { Access } from '../auth/access.ts';
 import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
@@ -8,6 +9,7 @@ import type { SpanSource } from '../base/call-span.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { Quotas } from '../base/shared-quota.ts';
 import type { CallContext } from './call-context.ts';
 import { Callers } from './callers.ts';
 import { ClientListener } from './client-listener.ts';
@@ -41,8 +43,10 @@ export interface GrpcServerOptions {
   readonly jwt?: JwtVerifier | undefined;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
-  /** Called for a broken invariant: the owner ends the process. */
-  readonly onFatal: (error: unknown) => void;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Called for a bug that has failed a call. */
+  readonly onError: (error: unknown) => void;
 }
 
 /** The pause that a stopping member asks of its clients: short, as other members serve them at once. */
@@ -80,7 +84,8 @@ export class GrpcServer {
       clock: options.clock,
       limits,
       observer: options.observer,
-      onFatal: options.onFatal,
+      onError: options.onError,
+      responseBytes: (options.quotas ?? new Quotas()).create('grpc_response_bytes', responseLimits.unreadBytesMax),
       isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
       spans: options.spans,

@@ -18,6 +18,8 @@ export interface GrpcObserver {
   streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
   connectionRefused(cause: RefusalCause, address: string): void;
+  /** A bug has failed a request. Default: the member treats it as fatal, so that tests notice. */
+  requestFailed?(error: unknown): void;
   /** Fields of a spec that this version does not know. */
   unknownFields(count: number): void;
 }

@@ -73,10 +73,15 @@ export class SessionStreamCall implements SessionSink {
       return;
     }
     this.#unsent++;
-    this.#call.write(asBuffer(renderSessionAnswer(answer)), () => {
-      this.#unsent--;
-      this.#regulate();
-    });
+    try {
+      this.#call.write(asBuffer(renderSessionAnswer(answer)), () => {
+        this.#unsent--;
+        this.#regulate();
+      });
+    } catch (thrown) {
+      this.endWith(toCallerError(this.#context, thrown));
+      return;
+    }
     this.#regulate();
     if (answer.kind !== 'opened') return;
     this.#opened = true;

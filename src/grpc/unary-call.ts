@@ -1,9 +1,11 @@
 import type { sendUnaryData, ServerUnaryCall, UntypedServiceImplementation } from '@grpc/grpc-js';
+import { responseLimits, tooManyResponses } from '../api/response-limits.ts';
 import type { Caller } from '../api/types.ts';
 import { anonymous } from '../auth/identity.ts';
 import { must } from '../base/assert.ts';
 import type { CallSpan, SpanSource } from '../base/call-span.ts';
 import { RollcallError } from '../base/errors.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
 import type { CallContext } from './call-context.ts';
 import { callerUntilDeadline, msLeft, outcomeOf, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
@@ -48,8 +50,9 @@ export function unaryHandler<Request, Answer>(
       record(error);
       callback(callStatusOf(error));
     };
-    const succeed = (answer: Answer): void => {
+    const succeed = (answer: Answer, caller: Caller): void => {
       const bytes = method.render(answer);
+      if (bytes.length > responseLimits.smallBytesMax) holdUntilSent(context, call, caller, bytes.length);
       record(undefined);
       callback(null, asBuffer(bytes));
     };
@@ -63,7 +66,10 @@ export function unaryHandler<Request, Answer>(
         let caller = callerUntilDeadline(context, call);
         span = context.spans && spanOf(context.spans, call, caller);
         if (span !== undefined) caller = { ...caller, span };
-        method.run(method.parse(call.request, caller), caller, call).then(succeed).catch(fail);
+        method
+          .run(method.parse(call.request, caller), caller, call)
+          .then((answer) => succeed(answer, caller))
+          .catch(fail);
       } catch (thrown) {
         fail(thrown);
       }
@@ -72,6 +78,21 @@ export function unaryHandler<Request, Answer>(
     if (prepared === undefined) handle();
     else prepared.then(handle).catch(fail);
   };
+}
+
+/** Throws OVERLOADED if the caller already has the largest share of the unread responses. */
+function holdUntilSent(
+  { disconnect, responseBytes }: CallContext,
+  call: ServerUnaryCall<Buffer, Buffer>,
+  caller: Caller,
+  bytes: number,
+): void {
+  if (responseBytes === undefined || call.cancelled) return;
+  // A status would wait behind the unread bytes.
+  const holding = responseBytes.acquire(quotaKeyOf(caller), () => disconnect?.(caller.origin), bytes);
+  if (holding === undefined) throw tooManyResponses();
+  // This comes at the end of every call.
+  call.on('cancelled', () => holding.release());
 }
 
 /** Members begin no trace: most of their calls are routine, and nobody would look at them. */

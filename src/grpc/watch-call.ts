@@ -51,9 +51,14 @@ export class WatchCall implements WatchSink {
   send(response: Uint8Array): boolean {
     if (this.#ended) return false;
     this.#queuedBytes += response.length;
-    const taken = this.#call.write(asBuffer(response), () => this.#written(response.length));
-    if (!taken || this.#queuedBytes >= this.#context.limits.watchQueueBytesMax) this.#blocked = true;
-    return !this.#blocked;
+    try {
+      const taken = this.#call.write(asBuffer(response), () => this.#written(response.length));
+      if (!taken || this.#queuedBytes >= this.#context.limits.watchQueueBytesMax) this.#blocked = true;
+      return !this.#blocked;
+    } catch (thrown) {
+      this.endWith(toCallerError(this.#context, thrown));
+      return false;
+    }
   }
 
   /** Ends all watches and the stream with `error`, after everything that was already sent. */

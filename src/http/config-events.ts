@@ -1,14 +1,16 @@
-import { fromBinary, toJsonString } from '@bufbuild/protobuf';
 import type { ConfigApi, ConfigBatch, WatchConfigRequest } from '../api/config-types.ts';
 import { parseWatchConfig } from '../api/parse-config.ts';
 import type { Caller } from '../api/types.ts';
 import { invalidField } from '../base/errors.ts';
+import type { TimeSlices } from '../base/time-slices.ts';
 import { type ApiTypes, messageNamed } from './api-types.ts';
 import { type EventSource, eventText } from './event-streams.ts';
 import { encoded, queried } from './json-api.ts';
+import { jsonText } from './json-pieces.ts';
 
 export interface ConfigEventsOptions {
   readonly config: Pick<ConfigApi, 'watch'>;
+  readonly slices: TimeSlices;
   /** As an encoded WatchConfigResponse. */
   readonly renderBatch: (batch: ConfigBatch) => Uint8Array;
 }
@@ -53,7 +55,7 @@ export class ConfigEvents implements EventSource {
     this.#batches = options.config.watch(request, caller, this.#stop.signal)[Symbol.asyncIterator]();
   }
 
-  take(): string | undefined {
+  async take(): Promise<string | undefined> {
     const answer = this.#answer;
     if (answer === undefined) {
       this.#ask();
@@ -87,11 +89,11 @@ export class ConfigEvents implements EventSource {
     );
   }
 
-  #text(batch: ConfigBatch): string {
+  async #text(batch: ConfigBatch): Promise<string> {
     const { header, more, toRevision } = batch;
     const type = messageNamed('WatchConfigResponse', this.#types);
     const { registry } = this.#types;
-    const json = toJsonString(type, fromBinary(type, this.#options.renderBatch(batch)), { registry });
+    const json = await jsonText(type, this.#options.renderBatch(batch), { registry }, this.#options.slices);
     // Without an id for its first parts, a client that has not got all of them starts again.
     return eventText(json, more ? {} : { id: `${toRevision}-${header.clusterId}` });
   }

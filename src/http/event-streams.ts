@@ -3,7 +3,8 @@ import type { Caller } from '../api/types.ts';
 import type { Access } from '../auth/access.ts';
 import { StreamUses } from '../auth/identity.ts';
 import type { Clock } from '../base/clock.ts';
-import { RollcallError } from '../base/errors.ts';
+import { internalError, RollcallError } from '../base/errors.ts';
+import { quotaKeyOf, Quotas, type SharedQuota } from '../base/shared-quota.ts';
 import { problemOf } from './problems.ts';
 import type { Page } from './routes.ts';
 
@@ -20,6 +21,10 @@ export interface EventStreamsOptions {
   readonly callerOf: (request: IncomingMessage) => Promise<Caller>;
   /** Throws RollcallError unless this member serves. */
   readonly assertServing: () => void;
+  /** A bug has ended a stream. */
+  readonly onError: (error: unknown) => void;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
 }
 
 export const eventStreamBounds = {
@@ -39,10 +44,11 @@ const silentMsMax = 10_000;
  */
 export class EventStreams {
   readonly #options: EventStreamsOptions;
-  #open = 0;
+  readonly #quota: SharedQuota;
 
   constructor(options: EventStreamsOptions) {
     this.#options = options;
+    this.#quota = (options.quotas ?? new Quotas()).create('event_streams', eventStreamBounds.streamsMax);
   }
 
   /** @param open Gets what to call when there is something new. */
@@ -50,23 +56,24 @@ export class EventStreams {
     const { assertServing, callerOf } = this.#options;
     assertServing();
     const caller = { ...(await callerOf(request)), uses: new StreamUses() };
-    if (this.#open >= eventStreamBounds.streamsMax) {
-      const message = `this member has ${this.#open} streams of events, the maximum; close some, or use another member`;
-      throw new RollcallError('OVERLOADED', message, { retryAfterMs: silentMsMax });
-    }
-    return eventPage(this.#events(caller, open));
+    const evicted = new AbortController();
+    const holding = this.#quota.acquire(quotaKeyOf(caller), () => evicted.abort(tooManyStreams()));
+    if (holding === undefined) throw tooManyStreams();
+    return { ...eventPage(this.#events(request, caller, open, evicted.signal)), onClosed: () => holding.release() };
   }
 
   async *#events(
+    { socket }: IncomingMessage,
     caller: Caller,
     open: (caller: Caller, wake: () => void) => EventSource,
+    evicted: AbortSignal,
   ): AsyncGenerator<string, void, undefined> {
-    const { access, assertServing, clock } = this.#options;
+    const { access, assertServing, clock, onError } = this.#options;
     const alarm = new Alarm(clock);
     const source = open(caller, () => alarm.ring());
-    this.#open++;
     try {
-      for (let toldMs = clock.monotonicMs(); ; ) {
+      for (let toldMs = clock.monotonicMs(); !socket.destroyed; ) {
+        evicted.throwIfAborted();
         assertServing();
         const lost = access.endOf(caller);
         if (lost !== undefined) throw lost;
@@ -80,10 +87,9 @@ export class EventStreams {
         }
       }
     } catch (error) {
-      if (!(error instanceof RollcallError)) throw error;
-      yield endText(error);
+      if (!(error instanceof RollcallError)) onError(error);
+      yield endText(error instanceof RollcallError ? error : internalError());
     } finally {
-      this.#open--;
       source.close();
     }
   }
@@ -98,6 +104,13 @@ export function refusedStream(request: IncomingMessage, error: RollcallError): P
   const isPassing = code === 'UNAVAILABLE' || retryAfterMs !== undefined;
   if (!isPassing || request.headers.accept !== eventType) return undefined;
   return eventPage(`retry: ${retryAfterMs ?? reviewMs}\n${endText(error)}`);
+}
+
+function tooManyStreams(): RollcallError {
+  const problem = `this member has ${eventStreamBounds.streamsMax} streams of events, the maximum`;
+  return new RollcallError('OVERLOADED', `${problem}; close some, or use another member`, {
+    retryAfterMs: silentMsMax,
+  });
 }
 
 function eventPage(body: Page['body']): Page {

@@ -1,14 +1,15 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { pipeline } from 'node:stream/promises';
 import { type ClientTlsOptions, mayBePlaintext } from '../auth/connections.ts';
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
-import { RollcallError, type StatusCode } from '../base/errors.ts';
+import { internalError, RollcallError, type StatusCode } from '../base/errors.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
+import { Quotas } from '../base/shared-quota.ts';
 import { firstBytes, TlsDoor, tlsHandshake } from '../transport/tls.ts';
 import { type Page, type Route, textType } from './routes.ts';
+import { sendPage } from './send-page.ts';
 
 export interface HttpServerOptions {
   readonly routes: readonly Route[];
@@ -16,6 +17,8 @@ export interface HttpServerOptions {
   readonly admit?: (request: IncomingMessage, route: Route | undefined) => Promise<void>;
   readonly clock: Clock;
   readonly limits?: HttpLimits;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Default: plaintext only. Callers need no certificate. */
   readonly tls?: ClientTlsOptions | undefined;
   /** Only with `tls`: called for each connection before its first request, also for one in plaintext. */
@@ -83,7 +86,12 @@ export class HttpServer {
       keepAliveInitialDelay: limits.socketTimeoutMs,
     });
     secure(this.#server, options, limits.headersTimeoutMs);
-    this.#server.maxConnections = limits.connectionsMax;
+    const connections = (options.quotas ?? new Quotas()).create('http_connections', limits.connectionsMax);
+    this.#server.on('connection', (socket: Socket) => {
+      const holding = connections.acquire(socket.remoteAddress ?? '', () => socket.destroy());
+      if (holding === undefined) socket.destroy();
+      else socket.once('close', () => holding.release());
+    });
     this.#server.maxRequestsPerSocket = limits.requestsPerConnectionMax;
     this.#server.setTimeout(limits.socketTimeoutMs, (socket) => socket.destroy());
     this.#server.on('request', (request, response) => {
@@ -120,28 +128,25 @@ export class HttpServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { socket } = request;
-    // While the member works on a call, such as one that waits for a lock, silence is no fault of the client.
-    socket.setTimeout(0);
-    const { status, contentType, body, headers } = await this.#page(request);
-    socket.setTimeout((this.#options.limits ?? httpLimits).socketTimeoutMs);
-    const whole = typeof body === 'string' || body instanceof Uint8Array ? Buffer.from(body) : body;
-    response.writeHead(status, {
-      'Content-Type': contentType,
-      ...(Buffer.isBuffer(whole) ? { 'Content-Length': whole.length } : {}),
-      'Cache-Control': 'no-store',
-      'X-Content-Type-Options': 'nosniff',
-      ...headers,
-    });
-    if (request.method === 'HEAD') response.end();
-    else if (Buffer.isBuffer(whole)) response.end(whole);
-    else await sendPieces(whole, response);
-  }
-
-  async #page(request: IncomingMessage): Promise<Page> {
-    const { admit, routes } = this.#options;
+    const { clock, limits = httpLimits, onError, routes } = this.#options;
     const [path = ''] = (request.url ?? '').split('?', 1);
     const route = routes.find((each) => (each.isPrefix === true ? path.startsWith(each.path) : each.path === path));
+    // While the member works on a call, such as one that waits for a lock, silence is no fault of the client.
+    request.socket.setTimeout(0);
+    try {
+      await sendPage(await this.#page(request, route), response, clock, limits.socketTimeoutMs);
+    } catch (error) {
+      // After the status, only a closed connection tells the client that the response is incomplete.
+      if (response.headersSent) throw error;
+      onError(error);
+      const failure = internalError();
+      const page = route?.refusal?.(failure) ?? { status: 500, contentType: textType, body: `${failure.message}\n` };
+      await sendPage(page, response, clock, limits.socketTimeoutMs);
+    }
+  }
+
+  async #page(request: IncomingMessage, route: Route | undefined): Promise<Page> {
+    const { admit, routes } = this.#options;
     const { methods = readMethods, refusal = refusalPage } = route ?? {};
     try {
       await admit?.(request, route);
@@ -167,15 +172,6 @@ function refusalPage({ code, message, retryAfterMs }: RollcallError): Page | und
   if (status === 401) headers['WWW-Authenticate'] = 'Bearer';
   if (retryAfterMs !== undefined) headers['Retry-After'] = String(Math.ceil(retryAfterMs / 1_000));
   return { status, contentType: textType, body: `${message}\n`, headers };
-}
-
-async function sendPieces(pieces: AsyncIterable<string>, response: ServerResponse): Promise<void> {
-  try {
-    await pipeline(pieces, response);
-  } catch (error) {
-    // The client has gone.
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_STREAM_PREMATURE_CLOSE') throw error;
-  }
 }
 
 /** Accepts TLS on the port, and plaintext where that is allowed. */

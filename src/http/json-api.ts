@@ -1,16 +1,12 @@
-import {
-  type DescMessage,
-  fromBinary,
-  fromJson,
-  type JsonObject,
-  type JsonValue,
-  toBinary,
-  toJsonString,
-} from '@bufbuild/protobuf';
+import { type DescMessage, fromJson, type JsonObject, type JsonValue, toBinary } from '@bufbuild/protobuf';
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
+import { responseLimits, tooManyResponses } from '../api/response-limits.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
+import type { Holding } from '../base/shared-quota.ts';
+import type { TimeSlices } from '../base/time-slices.ts';
 import { type ApiMethod, type ApiTypes, apiTypesOf, fieldAt } from './api-types.ts';
+import { jsonPieces, jsonText } from './json-pieces.ts';
 import { openApiOf } from './open-api.ts';
 import { problemPage } from './problems.ts';
 import { documentPath, jsonType, type Page } from './routes.ts';
@@ -19,6 +15,9 @@ import { readBody } from './request-body.ts';
 export interface JsonApiOptions {
   /** Makes a call for an HTTP request, with the encoded message of its method. Rejects with RollcallError. */
   readonly call: (name: string, message: Uint8Array, request: IncomingMessage) => Promise<Uint8Array>;
+  /** Counts the bytes of a response until it is read. Undefined: the caller already has too many. */
+  readonly hold: (request: IncomingMessage, bytes: number) => Promise<Holding | undefined>;
+  readonly slices: TimeSlices;
   /** The encoded descriptors of the proto files. */
   readonly files: () => readonly Uint8Array[];
 }
@@ -54,9 +53,21 @@ export class JsonApi {
     const json = await messageOf(request, method, query);
     const answer = await this.#options.call(method.name, encoded(method.method.input, json, this.#types), request);
     const { output } = method.method;
-    const body = toJsonString(output, fromBinary(output, answer), { registry, alwaysEmitImplicit: true });
-    return { status: 200, contentType: jsonType, body: `${body}\n` };
+    const { hold, slices } = this.#options;
+    const format = { registry, alwaysEmitImplicit: true };
+    if (answer.length <= responseLimits.smallBytesMax) {
+      return { status: 200, contentType: jsonType, body: `${await jsonText(output, answer, format, slices)}\n` };
+    }
+    const holding = await hold(request, answer.length);
+    if (holding === undefined) throw tooManyResponses();
+    const body = asLine(jsonPieces(output, answer, format, slices));
+    return { status: 200, contentType: jsonType, body, onClosed: () => holding.release() };
   }
+}
+
+async function* asLine(pieces: AsyncIterable<string>): AsyncGenerator<string> {
+  yield* pieces;
+  yield '\n';
 }
 
 /** Answers a refusal with its problem. */

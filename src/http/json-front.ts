@@ -27,11 +27,10 @@ export class JsonFront {
   }
 
   watch(request: IncomingMessage): Promise<Page> {
-    const { registry } = this.#options;
     const { types } = this.api;
     return streamed(request, async () => {
       const create = watchQuery(new URL(request.url ?? '', 'http://member').searchParams, types);
-      return this.#streams.page(request, (caller, wake) => new WatchEvents(registry, types, create, caller, wake));
+      return this.#streams.page(request, (caller, wake) => new WatchEvents(this.#options, types, create, caller, wake));
     });
   }
 

@@ -1,4 +1,6 @@
 import type { IncomingMessage } from 'node:http';
+import { Readable } from 'node:stream';
+import { tooManyResponses } from '../api/response-limits.ts';
 import { RollcallError } from '../base/errors.ts';
 import { rollcall } from '../gen/rollcall.js';
 import type { JsonApiOptions } from './json-api.ts';
@@ -11,51 +13,75 @@ type Instance = rollcall.v1.InstanceView.$Properties;
 
 /** Prometheus keeps its last targets if it gets an error, so none disappears. */
 const instancesMax = 100_000;
+/** Instances that are converted in one step. */
+const pageSize = 500;
+
+type Options = Omit<JsonApiOptions, 'files'>;
 
 /**
  * The registered instances as targets for `http_sd_configs` of Prometheus, those included that cannot be called: their
  * metrics say why.
  */
-export function prometheusTargetsRoute({ call }: Omit<JsonApiOptions, 'files'>): Route {
-  const servicesOf = async (namespace: string, request: IncomingMessage): Promise<string[]> => {
-    const names: string[] = [];
-    for (let pageToken = ''; ; ) {
-      const asked = ListServicesRequest.encode({ namespace, pageToken }).finish();
-      const page = ListServicesResponse.decode(await call('ListServices', asked, request));
-      names.push(...page.services.map(({ service }) => service ?? ''));
-      pageToken = page.nextPageToken;
-      if (pageToken === '') return names;
-    }
-  };
-  const instancesOf = async (namespace: string, service: string, request: IncomingMessage): Promise<Instance[]> => {
-    const found: Instance[] = [];
-    for (let pageToken = ''; ; ) {
-      const asked = DiscoverRequest.encode({ namespace, service, pageToken }).finish();
-      const page = DiscoverResponse.decode(await call('Discover', asked, request));
-      found.push(...page.instances);
-      pageToken = page.nextPageToken;
-      if (pageToken === '') return found;
-    }
-  };
+export function prometheusTargetsRoute(options: Options): Route {
   return {
     path: '/sd/prometheus',
     text: 'targets for Prometheus; ?service=web&endpoint=metrics selects',
     byAnyName: 'programs',
     answer: async (request) => {
-      const { searchParams } = new URL(request.url ?? '', 'http://member');
-      const namespace = searchParams.get('namespace') ?? 'default';
-      const endpoint = searchParams.get('endpoint') ?? '';
-      const chosen = searchParams.getAll('service');
-      const groups: object[] = [];
-      for (const service of chosen.length > 0 ? chosen : await servicesOf(namespace, request)) {
-        for (const instance of await instancesOf(namespace, service, request)) {
-          if (groups.length === instancesMax) throw tooMany();
-          groups.push(...targetsOf(instance, endpoint));
+      const holding = await options.hold(request, 0);
+      // Collected first, so that an error can still become the status.
+      const pieces: string[] = [];
+      try {
+        for await (const piece of targetPieces(options, request)) {
+          if (holding?.grow(piece.length) !== true) throw tooManyResponses();
+          pieces.push(pieces.length === 0 ? piece : `,${piece}`);
         }
+      } catch (error) {
+        holding?.release();
+        throw error;
       }
-      return { status: 200, contentType: jsonType, body: `${JSON.stringify(groups)}\n` };
+      const body = Readable.from(['[', ...pieces, ']\n']);
+      return { status: 200, contentType: jsonType, body, onClosed: () => holding?.release() };
     },
   };
+}
+
+/** The target groups of each page as JSON, separated by commas. */
+async function* targetPieces({ call, slices }: Options, request: IncomingMessage): AsyncGenerator<string> {
+  const { searchParams } = new URL(request.url ?? '', 'http://member');
+  const namespace = searchParams.get('namespace') ?? 'default';
+  const endpoint = searchParams.get('endpoint') ?? '';
+  const chosen = searchParams.getAll('service');
+  let total = 0;
+  for (const service of chosen.length > 0 ? chosen : await servicesOf(call, namespace, request)) {
+    let pageToken = '';
+    do {
+      const asked = DiscoverRequest.encode({ namespace, service, pageSize, pageToken }).finish();
+      const bytes = await call('Discover', asked, request);
+      const { groups, next } = await slices.run(() => pageOf(bytes, endpoint));
+      total += groups.length;
+      if (total > instancesMax) throw tooMany();
+      if (groups.length > 0) yield groups.join();
+      pageToken = next;
+    } while (pageToken !== '');
+  }
+}
+
+function pageOf(bytes: Uint8Array, endpoint: string): { readonly groups: string[]; readonly next: string } {
+  const { instances, nextPageToken } = DiscoverResponse.decode(bytes);
+  const groups = instances.flatMap((instance) => targetsOf(instance, endpoint));
+  return { groups: groups.map((group) => JSON.stringify(group)), next: nextPageToken };
+}
+
+async function servicesOf(call: Options['call'], namespace: string, request: IncomingMessage): Promise<string[]> {
+  const names: string[] = [];
+  for (let pageToken = ''; ; ) {
+    const asked = ListServicesRequest.encode({ namespace, pageToken }).finish();
+    const page = ListServicesResponse.decode(await call('ListServices', asked, request));
+    names.push(...page.services.map(({ service }) => service ?? ''));
+    pageToken = page.nextPageToken;
+    if (pageToken === '') return names;
+  }
 }
 
 function tooMany(): RollcallError {

@@ -8,6 +8,8 @@ export interface Page {
   /** Pieces are made as fast as the client reads them. */
   readonly body: string | Uint8Array | AsyncIterable<string>;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Called once when the response is sent or its connection is closed, even if the body was never read. */
+  readonly onClosed?: () => void;
 }
 
 /** A path of an HTTP port. */

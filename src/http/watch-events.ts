@@ -1,12 +1,14 @@
-import { type DescMessage, fromBinary, type Message, toJsonString } from '@bufbuild/protobuf';
+import { type DescMessage, fromBinary, type Message } from '@bufbuild/protobuf';
 import { parseWatch } from '../api/parse-reads.ts';
 import type { Caller, RegistryApi, WatchCreateRequest, WatchSession } from '../api/types.ts';
 import { type Reason, RollcallError } from '../base/errors.ts';
+import type { TimeSlices } from '../base/time-slices.ts';
 import { rollcall } from '../gen/rollcall.js';
 import type { WatchSink } from '../watch/types.ts';
 import { type ApiTypes, messageNamed } from './api-types.ts';
 import { type EventSource, eventText } from './event-streams.ts';
 import { encoded, queried } from './json-api.ts';
+import { jsonText, splitLists } from './json-pieces.ts';
 
 const { WatchBatchKind } = rollcall.v1;
 
@@ -37,6 +39,7 @@ export class WatchEvents implements EventSource, WatchSink {
   readonly #types: ApiTypes;
   readonly #response: DescMessage;
   readonly #session: WatchSession;
+  readonly #slices: TimeSlices;
   readonly #wake: () => void;
   readonly #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -46,7 +49,7 @@ export class WatchEvents implements EventSource, WatchSink {
   #revision = 0;
 
   constructor(
-    registry: Pick<RegistryApi, 'openWatch'>,
+    { registry, slices }: { readonly registry: Pick<RegistryApi, 'openWatch'>; readonly slices: TimeSlices },
     types: ApiTypes,
     request: WatchCreateRequest,
     caller: Caller,
@@ -54,6 +57,7 @@ export class WatchEvents implements EventSource, WatchSink {
   ) {
     this.#types = types;
     this.#response = messageNamed('WatchResponse', types);
+    this.#slices = slices;
     this.#wake = wake;
     this.#session = registry.openWatch(this, caller);
     this.#session.create(request);
@@ -67,14 +71,14 @@ export class WatchEvents implements EventSource, WatchSink {
     return !this.#isBlocked;
   }
 
-  take(): string | undefined {
+  async take(): Promise<string | undefined> {
     if (this.#isEnded) return undefined;
     if (this.#revision > 0) this.#session.ack(watchId, this.#revision);
     this.#revision = 0;
     const bytes = this.#queue.shift();
     if (bytes === undefined) return '';
     this.#queuedBytes -= bytes.length;
-    const response = fromBinary(this.#response, bytes) as Response;
+    const response = fromBinary(this.#response, splitLists(this.#response, bytes).rest) as Response;
     const { errorMessage, errorReason, kind, more, toRevision } = response;
     if (errorReason !== '') throw new RollcallError(errorReason, errorMessage);
     this.#isEnded = kind === Number(WatchBatchKind.WATCH_BATCH_KIND_ENDED);
@@ -84,7 +88,7 @@ export class WatchEvents implements EventSource, WatchSink {
       this.#session.drained();
     }
     const { registry } = this.#types;
-    return eventText(toJsonString(this.#response, response, { registry }));
+    return eventText(await jsonText(this.#response, bytes, { registry }, this.#slices));
   }
 
   close(): void {

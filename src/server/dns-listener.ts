@@ -8,7 +8,13 @@ import type { Member } from './member.ts';
 
 /** The port `listen.dns`. */
 export function dnsServer(
-  { clusters: view, replica, traffic }: Pick<Member, 'clusters' | 'replica' | 'traffic'>,
+  {
+    clusters: view,
+    onError,
+    quotas,
+    replica,
+    traffic,
+  }: Pick<Member, 'clusters' | 'onError' | 'quotas' | 'replica' | 'traffic'>,
   { dns }: Pick<MemberConfig, 'dns'>,
   clock: Clock,
   onQuery: DnsServerOptions['onQuery'],
@@ -16,5 +22,5 @@ export function dnsServer(
   const given = new GivenAnswers(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
   const answerer = new DnsAnswerer({ ...dns, given, random: new SystemRandom(), replica, view });
-  return new DnsServer({ ...dns, answerer, clock, onQuery });
+  return new DnsServer({ ...dns, answerer, clock, onError, onQuery, quotas });
 }

@@ -58,6 +58,8 @@ export interface MemberServicesOptions {
   readonly onChanged?: (change: AccessChange) => void;
   /** A broken invariant: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
+  /** A bug has ended a watch. Default: the error is thrown. */
+  readonly onError?: (error: unknown) => void;
 }
 
 /** The parts of a member that the front ends call. */
@@ -89,9 +91,17 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     callsMax: limits.callsInFlightMax,
     callsPerIdentityMax: limits.callsPerIdentityMax,
   });
+  const quotas = new Quotas();
+  quotas.add('calls', admission);
   const access = accessOf(options);
-  const sessions = new SessionHub({ replica, access, clock, random, onFatal });
-  const callers = new LocalCallers({ state: () => replica.state, clock, access, sessions: () => sessions.holders() });
+  const sessions = new SessionHub({ replica, access, clock, random, onFatal, quotas });
+  const callers = new LocalCallers({
+    state: () => replica.state,
+    clock,
+    access,
+    quotas,
+    sessions: () => sessions.holders(),
+  });
   callers.addFollowers(() => hub.followers());
   const { watchesPerConnectionMax } = limits;
   const view = new ServiceView({ replica, access });
@@ -125,9 +135,9 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const health = new MemberHealth({ replica, clock, random, probe, listeners, tasks });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const traffic = new ReplicatedTrafficApi({ ...parts, checks: health, reports: health });
-  const config = new ReplicatedConfigApi({ replica, admission, clock, access });
+  const config = new ReplicatedConfigApi({ replica, admission, clock, access, quotas });
   const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes });
-  const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access });
+  const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access, quotas });
   const admin = new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() });
   return {
     hub,
@@ -142,7 +152,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     config,
     keys,
     writes,
-    quotas: new Quotas(),
+    quotas,
     locks,
     health,
     access: { rules: access, admin },
@@ -173,7 +183,7 @@ function isRemoved({ admin }: MemberReplica, certifiedId: string): boolean {
   }
 }
 
-function watchHubOf({ clock, limits, replica }: MemberServicesOptions): WatchHub {
+function watchHubOf({ clock, limits, onError, replica }: MemberServicesOptions): WatchHub {
   const hub = new WatchHub({
     state: () => replica.state,
     clock,
@@ -184,6 +194,7 @@ function watchHubOf({ clock, limits, replica }: MemberServicesOptions): WatchHub
     clusterId: () => replica.clusterId,
     ageMs: () => replica.ageMs(),
     hasFallbacks: () => replica.state.table(policyTableName).count('fallback') > 0,
+    onError,
     bounds: {
       watchesPerStreamMax: limits.watchesPerConnectionMax,
       // For open watches, and as many refused ones: see HubWatchSession.

@@ -144,6 +144,8 @@ export class Member {
   readonly keys: KeysApi;
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
+  /** Reports a bug that has failed one request. */
+  readonly onError: (error: unknown) => void;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
   readonly #remotes: Remotes;
@@ -164,6 +166,7 @@ export class Member {
     const { clock, limits } = options;
     const advertised = [options.clientAddress, options.peerAddress];
     const onFatal = (error: unknown): void => options.replicaObserver.fatal(error);
+    this.onError = options.grpcObserver.requestFailed?.bind(options.grpcObserver) ?? onFatal;
     this.#remotes = new Remotes({ replica, clock, tokenDirectory: options.remoteTokens ?? '' });
     const services = composeServices({
       ...options,
@@ -171,6 +174,7 @@ export class Member {
       replica,
       health: { probe: this.#probe(), listeners: () => ownListeners(this.#listening(), advertised) },
       onFatal,
+      onError: this.onError,
     });
     this.#health = services.health;
     this.hub = services.hub;
@@ -188,7 +192,7 @@ export class Member {
     this.#grpc = new GrpcServer({
       services: (context) => {
         const xds = new XdsServer(
-          { replica, view: this.clusters, access: this.access, observer: options.xdsObserver },
+          { replica, view: this.clusters, access: this.access, observer: options.xdsObserver, quotas: this.quotas },
           context,
         );
         this.traffic.addWatchers(xds);
@@ -208,7 +212,8 @@ export class Member {
         connectionsPerAddressMax: limits.connectionsPerAddressMax,
         streamsPerConnectionMax: limits.streamsPerConnectionMax,
       },
-      onFatal,
+      quotas: this.quotas,
+      onError: this.onError,
     });
     this.calls = this.#grpc.calls;
     let { revision } = this.access;

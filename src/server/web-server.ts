@@ -1,8 +1,11 @@
 import type { IncomingMessage } from 'node:http';
+import { responseLimits } from '../api/response-limits.ts';
 import { ServiceCounts } from '../api/service-counts.ts';
 import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
+import { TimeSlices } from '../base/time-slices.ts';
 import type { ConsulFront, ConsulOptions } from '../consul/consul-front.ts';
 import { givenToken } from '../consul/given-token.ts';
 import { fileDescriptors } from '../grpc/file-descriptors.ts';
@@ -11,6 +14,7 @@ import { callerOf } from '../http/caller-of.ts';
 import { eventPaths } from '../http/event-paths.ts';
 import { ForeignPages, type ForeignPagesOptions } from '../http/foreign-pages.ts';
 import { httpLimits, HttpServer } from '../http/http-server.ts';
+import type { JsonApiOptions } from '../http/json-api.ts';
 import type { JsonFront, JsonFrontOptions } from '../http/json-front.ts';
 import { pageRoutes } from '../http/page-route.ts';
 import { problemPage } from '../http/problems.ts';
@@ -57,21 +61,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
-  const calls = {
-    call: async (name: string, message: Uint8Array, request: IncomingMessage): Promise<Uint8Array> => {
-      const { socket } = request;
-      let left = (): void => undefined;
-      const onClose = (): void => left();
-      socket.once('close', onClose);
-      try {
-        const ending = { on: (_event: 'cancelled', listener: () => void) => (left = listener) };
-        return await member.calls.run(name, message, await callerOf(request, credentials), ending);
-      } finally {
-        // The connection may have further calls.
-        socket.off('close', onClose);
-      }
-    },
-  };
+  const calls = localCalls(options, credentials);
   const streams = {
     access,
     clock,
@@ -79,6 +69,8 @@ export function webServer(options: WebServerOptions): HttpServer {
     counts,
     registry,
     renderBatch,
+    onError,
+    quotas,
     replica,
     callerOf: (request: IncomingMessage) => callerOf(request, credentials),
     assertServing: () => replica.assertServing(),
@@ -109,10 +101,33 @@ export function webServer(options: WebServerOptions): HttpServer {
     ],
     clock,
     tls,
+    quotas,
     limits: { ...httpLimits, connectionsMax },
     onConnection: (socket) => connections?.add(socket),
     onError,
   });
+}
+
+function localCalls({ clock, member }: WebServerOptions, credentials: Credentials): Omit<JsonApiOptions, 'files'> {
+  const unread = member.quotas.create('http_response_bytes', responseLimits.unreadBytesMax);
+  return {
+    slices: new TimeSlices(clock),
+    hold: async (request, bytes) =>
+      unread.acquire(quotaKeyOf(await callerOf(request, credentials)), () => request.socket.destroy(), bytes),
+    call: async (name: string, message: Uint8Array, request: IncomingMessage): Promise<Uint8Array> => {
+      const { socket } = request;
+      let left = (): void => undefined;
+      const onClose = (): void => left();
+      socket.once('close', onClose);
+      try {
+        const ending = { on: (_event: 'cancelled', listener: () => void) => (left = listener) };
+        return await member.calls.run(name, message, await callerOf(request, credentials), ending);
+      } finally {
+        // The connection may have further calls.
+        socket.off('close', onClose);
+      }
+    },
+  };
 }
 
 /** Loaded with the first request too. */

@@ -164,6 +164,11 @@ export function* waitersIn(table: TableReader, of: LockName): Generator<LockOwne
   for (const { waiter } of queueOf(table, idOf(of))) yield waiter;
 }
 
+/** The waiters of all locks. */
+export function* allWaiters(table: TableReader): Generator<LockOwner, void, undefined> {
+  for (const { value } of table.records(queueScope, '')) yield ownerOf(value);
+}
+
 export function countLocks(table: { count(scope: string): number }): {
   readonly held: number;
   readonly waiting: number;

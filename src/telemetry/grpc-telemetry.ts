@@ -51,11 +51,20 @@ export class GrpcTelemetry implements GrpcObserver {
     this.#log(level, `refused ${cause}`, 'a connection was refused', { cause, address });
   }
 
+  requestFailed(error: unknown): void {
+    this.#log('error', 'failed', 'a request failed with an internal error', { err: error });
+  }
+
   unknownFields(count: number): void {
     this.#options.metrics.unknownSpecFields.inc(count);
   }
 
-  #log(level: 'debug' | 'warn', kind: string, message: string, fields: Readonly<Record<string, unknown>>): void {
+  #log(
+    level: 'debug' | 'warn' | 'error',
+    kind: string,
+    message: string,
+    fields: Readonly<Record<string, unknown>>,
+  ): void {
     const held = this.#gate.pass(kind);
     if (held === undefined) return;
     this.#options.logger[level](held === 0 ? fields : { ...fields, alike: held }, message);

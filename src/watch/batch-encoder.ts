@@ -74,7 +74,7 @@ function beginGone(out: WireWriter, kind: EventKind, revision: number, name: Ins
 
 /** The first bytes of a response. They belong to one watch. */
 export function encodeHead(watchId: Uint64, kind: BatchKind, from: number): Uint8Array {
-  return writer.uint64(1, watchId).uint(2, kindNumbers[kind]).uint(3, from).finish();
+  return writer.reset().uint64(1, watchId).uint(2, kindNumbers[kind]).uint(3, from).finish();
 }
 
 export interface BodyFlags {
@@ -85,7 +85,7 @@ export interface BodyFlags {
 
 /** The rest of a response. All watches that get it share it. */
 export function encodeBody(to: number, segment: Uint8Array, flags: BodyFlags, header: BatchHeader): Uint8Array {
-  writer.uint(4, to).raw(segment).bool(6, flags.more).beginMessage(7);
+  writer.reset().uint(4, to).raw(segment).bool(6, flags.more).beginMessage(7);
   writer.uint(1, to).string(2, header.member);
   // CONSISTENCY_LINEARIZABLE is 0 and so is its age: both are omitted.
   if (!header.linearizable) writer.uint(3, 1).uint(4, wholeMs(header.ageMs));
@@ -99,7 +99,7 @@ export function encodeBody(to: number, segment: Uint8Array, flags: BodyFlags, he
 
 /** @param error Undefined: the watch ended normally. */
 export function encodeEnded(watchId: Uint64, error: RollcallError | undefined): Uint8Array {
-  writer.uint64(1, watchId).uint(2, kindNumbers.ended);
+  writer.reset().uint64(1, watchId).uint(2, kindNumbers.ended);
   if (error !== undefined) {
     const message = shortened(error.message, errorMessageLengthMax);
     writer.string(8, error.reason).string(9, message).bytes(11, encodeRpcStatus(error, message));

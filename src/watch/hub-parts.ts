@@ -1,4 +1,5 @@
 import type { DueWheel } from '../base/due-wheel.ts';
+import type { RollcallError } from '../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { BacklogRoom } from './backlog-room.ts';
 import type { BatchHeader } from './batch-encoder.ts';
@@ -37,6 +38,8 @@ export interface HubParts {
   header(linearizable: boolean): BatchHeader;
   /** Calls `flush` in a later turn. */
   later(stream: Flushable): void;
+  /** Reports that a response could not be encoded. Returns the error for its watches. */
+  failed(error: unknown): RollcallError;
   stopReason(): string | undefined;
 }
 

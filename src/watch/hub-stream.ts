@@ -296,7 +296,13 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     switch (watch.phase) {
       case 'snapshot':
       case 'catch-up':
-        return this.#catchUp.next(watch);
+        try {
+          return this.#catchUp.next(watch);
+        } catch (error) {
+          const failure = this.#hub.failed(error);
+          if (this.#watches.has(watch.id)) this.#end(watch, failure);
+          return undefined;
+        }
       case 'live':
       case 'ended':
         return undefined;

@@ -5,7 +5,7 @@ import type { BacklogRoom } from './backlog-room.ts';
 import type { ChangeLog, LogUser } from './change-log.ts';
 import type { CatchUpBatch, BatchHolder } from './catch-up-batch.ts';
 import type { DeltaBatch } from './delta-batch.ts';
-import type { StreamOpener, WatchSpec } from './types.ts';
+import type { StreamOpener, WatchSpec, WatchStream } from './types.ts';
 import type { WatchGroup, WatchIndex } from './watch-index.ts';
 
 /**
@@ -15,7 +15,7 @@ import type { WatchGroup, WatchIndex } from './watch-index.ts';
 export type WatchPhase = 'snapshot' | 'catch-up' | 'live' | 'ended';
 
 /** The stream of a watch, as the watch and the hub use it. */
-export interface WatchOwner {
+export interface WatchOwner extends Pick<WatchStream, 'fail'> {
   readonly opener: StreamOpener;
   /** The watch has something to send. The stream only records it. */
   watchReady(watch: HubWatch): void;

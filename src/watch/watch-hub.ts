@@ -1,7 +1,7 @@
 import { assert, assertEqual } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { DueWheel } from '../base/due-wheel.ts';
-import { RollcallError } from '../base/errors.ts';
+import { internalError, RollcallError } from '../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import { BacklogRoom } from './backlog-room.ts';
@@ -34,6 +34,8 @@ export interface WatchHubOptions {
   readonly ageMs: () => number;
   /** Whether some service has a fallback. Default: none has. */
   readonly hasFallbacks?: () => boolean;
+  /** A response could not be encoded, and its watches end. Default: the error is thrown. */
+  readonly onError?: ((error: unknown) => void) | undefined;
   readonly bounds?: Partial<WatchBounds>;
 }
 
@@ -77,7 +79,7 @@ export class WatchHub {
     this.#served = state().position.revision;
     const served = (): number => this.#served;
     const nowMs = (): number => clock.monotonicMs();
-    this.#wheel = new DueWheel(clock, (watch) => watch.owner.mark(watch));
+    this.#wheel = new DueWheel(clock, (watch) => this.#mark(watch));
     this.#work = new TurnWork(clock, this.#bounds.turnWorkBytesMax, () => this.#goOn());
     this.#cache = new CatchUpCache({ state, served, nowMs }, this.#work, this.#bounds);
     this.#logs = new ChangeLogs(this.#bounds.changedKeysBytesMax, this.#served);
@@ -100,6 +102,7 @@ export class WatchHub {
         this.#later.add(stream);
         this.#work.wake();
       },
+      failed: (error) => this.#failed(error),
       stopReason: () => this.#stopReason,
     };
   }
@@ -125,7 +128,14 @@ export class WatchHub {
     const groups = this.#route(events, revision);
     this.#served = revision;
     this.#cache.applied();
-    for (const group of groups) this.#deliver(group, group.takePending());
+    for (const group of groups) {
+      try {
+        this.#deliver(group, group.takePending());
+      } catch (error) {
+        const failure = this.#failed(error);
+        for (const watch of group.live) watch.owner.fail(watch.id, failure);
+      }
+    }
     // Last, so that a watch that fell behind in this turn finds its missed changes.
     this.#logs.note(events, revision);
   }
@@ -256,14 +266,42 @@ export class WatchHub {
     if (this.#stopReason !== undefined) return;
     // They alternate, so that neither starves the other.
     this.#cacheFirst = !this.#cacheFirst;
-    if (this.#cacheFirst) this.#cache.work();
+    if (this.#cacheFirst) this.#encodeSnapshots();
     for (const stream of this.#later) {
       if (this.#work.done) break;
       this.#later.delete(stream);
       stream.flush();
     }
-    if (!this.#work.done) this.#cache.work();
+    if (!this.#work.done) this.#encodeSnapshots();
     if (this.#later.size > 0) this.#work.wake();
+  }
+
+  #encodeSnapshots(): void {
+    try {
+      this.#cache.work();
+    } catch (error) {
+      const failure = this.#failed(error);
+      for (const { members } of this.#index.all()) {
+        for (const watch of members) if (watch.catchUp?.complete === false) watch.owner.fail(watch.id, failure);
+      }
+      this.#cache.replaced();
+    }
+  }
+
+  #mark(watch: HubWatch): boolean {
+    try {
+      return watch.owner.mark(watch);
+    } catch (error) {
+      watch.owner.fail(watch.id, this.#failed(error));
+      return false;
+    }
+  }
+
+  #failed(error: unknown): RollcallError {
+    const { onError } = this.#options;
+    if (onError === undefined) throw error;
+    onError(error);
+    return internalError();
   }
 
   #header(linearizable: boolean): BatchHeader {

@@ -13,16 +13,19 @@ export function joined(...fields: readonly Fields[]): Uint8Array {
 }
 
 export function message(field: number, ...fields: readonly Fields[]): Uint8Array {
-  return writer.bytesPresent(field, joined(...fields)).finish();
+  return writer
+    .reset()
+    .bytesPresent(field, joined(...fields))
+    .finish();
 }
 
 /** Also if it is empty, as a member of a oneof needs it. */
 export function text(field: number, value: string): Uint8Array {
-  return writer.stringPresent(field, value).finish();
+  return writer.reset().stringPresent(field, value).finish();
 }
 
 export function number(field: number, value: number): Uint8Array {
-  return writer.uint(field, value).finish();
+  return writer.reset().uint(field, value).finish();
 }
 
 /** A google.protobuf.UInt32Value, or a Duration of whole seconds. */

@@ -17,7 +17,12 @@ export interface SubscriptionOptions {
   readonly open: (name: string, onChange: () => void) => ResourceReader;
   /** A resource may have changed. */
   readonly onDue: () => void;
+  /** This turn of the event loop has no time left. */
+  readonly isOutOfTime: () => boolean;
 }
+
+/** Endpoints that a response has even without time, so that small subscriptions get all of theirs together. */
+const sliceNamesMin = 8;
 
 /** A resource as of a revision. */
 interface Told {
@@ -29,6 +34,8 @@ interface Wanted {
   readonly reader: ResourceReader;
   sent: Told | undefined;
   accepted: Told | undefined;
+  /** It was read at least once since the client subscribed. */
+  isRead: boolean;
 }
 
 /**
@@ -93,7 +100,7 @@ export class Subscription {
     // Here a response is the whole state: what it leaves out is deleted.
     const isWhole = !isDelta && (type === 'cluster' || type === 'listener');
     const isAwaited = this.#owesAnswer && (isWhole || (isDelta && this.#nonce === '' && this.#isWildcard()));
-    this.#owesAnswer = false;
+    this.#owesAnswer &&= this.#due.size > 0 && this.#hasUnread();
     if (changed.length === 0 && !isAwaited && !(isDelta && removed.length > 0)) return undefined;
     const told = isWhole ? [...this.#wanted] : changed;
     this.#nonce = nonce;
@@ -108,6 +115,7 @@ export class Subscription {
   acknowledged(name: string, revision: number): number {
     const { accepted, reader, sent } = this.#wanted.get(name) ?? {};
     if (accepted === undefined) return 0;
+    if (this.#due.size > sliceNamesMin && this.#due.has(name) && this.#options.isOutOfTime()) return accepted.revision;
     return accepted === sent && isSame(reader?.read(), accepted.body) ? revision : accepted.revision;
   }
 
@@ -121,12 +129,15 @@ export class Subscription {
     const changed: (readonly [string, Wanted])[] = [];
     const removed: string[] = [];
     let bytes = 0;
+    let count = 0;
     for (const name of this.#due) {
-      if (this.#options.type === 'endpoint' && bytes > xdsBounds.responseBytesMax) break;
+      if (this.#isFull(count++, bytes)) break;
       this.#due.delete(name);
       const wanted = this.#wanted.get(name);
-      const body = wanted?.reader.read();
-      if (wanted === undefined || body === null || isSame(body, wanted.sent?.body)) continue;
+      if (wanted === undefined) continue;
+      wanted.isRead = true;
+      const body = wanted.reader.read();
+      if (body === null || isSame(body, wanted.sent?.body)) continue;
       if (body === undefined) {
         if (this.#owesAnswer) removed.push(name);
         continue;
@@ -136,6 +147,16 @@ export class Subscription {
       bytes += body.length;
     }
     return { changed, removed };
+  }
+
+  /** Only endpoints take time, and only they may be spread over several responses. */
+  #isFull(count: number, bytes: number): boolean {
+    const { isOutOfTime, type } = this.#options;
+    return type === 'endpoint' && (bytes > xdsBounds.responseBytesMax || (isOutOfTime() && count >= sliceNamesMin));
+  }
+
+  #hasUnread(): boolean {
+    return [...this.#due].some((name) => this.#wanted.get(name)?.isRead === false);
   }
 
   #change({ names, unsubscribed }: XdsRequest): void {
@@ -150,6 +171,7 @@ export class Subscription {
       const wanted = this.#wanted.get(name);
       if (wanted === undefined) continue;
       wanted.sent = undefined;
+      wanted.isRead = false;
       this.#due.add(name);
       this.#owesAnswer = true;
     }
@@ -179,7 +201,7 @@ export class Subscription {
         this.#due.add(name);
         this.#options.onDue();
       });
-      this.#wanted.set(name, { reader, sent: undefined, accepted: undefined });
+      this.#wanted.set(name, { reader, sent: undefined, accepted: undefined, isRead: false });
       this.#due.add(name);
       this.#owesAnswer = true;
     }

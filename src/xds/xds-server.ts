@@ -1,11 +1,12 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { serviceTarget } from '../api/allowed-commands.ts';
-import { apiBounds } from '../api/bounds.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
 import type { Follower } from '../api/map-types.ts';
 import type { Watcher, WatcherSource } from '../api/traffic-types.ts';
 import type { Access } from '../auth/access.ts';
 import { RollcallError } from '../base/errors.ts';
+import { Quotas } from '../base/shared-quota.ts';
+import { TimeSlices } from '../base/time-slices.ts';
 import { type CallContext, callerOfStream, openForCaller } from '../grpc/call-context.ts';
 import type { GrpcService } from '../grpc/grpc-service.ts';
 import { bytesService } from '../grpc/method-table.ts';
@@ -30,6 +31,8 @@ export interface XdsServerOptions {
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly view: ClusterView;
   readonly access: Access;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
   /** Undefined: nobody is told. */
   readonly observer: XdsObserver | undefined;
 }
@@ -49,13 +52,13 @@ export class XdsServer implements WatcherSource {
   readonly #options: XdsServerOptions;
   readonly #parts: StreamParts;
   readonly #open: OpenStreams<XdsStream>;
-  #subscriptions = 0;
   #isLooking = false;
   /** The revisions of rights and policies that the streams know. */
   #known = { rights: 0, policies: 0 };
 
   constructor(options: XdsServerOptions, context: CallContext) {
     const { access, observer = { rejected: () => undefined, leftOut: () => undefined }, replica, view } = options;
+    const { quotas = new Quotas() } = options;
     this.#options = options;
     this.#open = new OpenStreams((open) => context.observer.streamsChanged('Xds', open));
     this.#parts = {
@@ -66,7 +69,9 @@ export class XdsServer implements WatcherSource {
       versions: new Versions(replica, context.clock),
       state: () => replica.state,
       assertServing: () => replica.assertServing(),
-      count: (added) => this.#count(added),
+      slices: new TimeSlices(context.clock),
+      streams: quotas.create('xds_streams', xdsBounds.streamsMax),
+      subscriptions: quotas.create('xds_resources', xdsBounds.subscriptionsMax),
       onRejected: observer.rejected,
       onClosed: (stream) => this.#open.remove(stream),
     };
@@ -114,16 +119,9 @@ export class XdsServer implements WatcherSource {
         const caller = callerOfStream(context, call);
         replica.assertServing();
         access.check(method.name, caller);
-        if (this.#open.size >= xdsBounds.streamsMax) throw overloaded(`${xdsBounds.streamsMax} streams`);
         this.#open.add(new XdsStream(call, caller, method, this.#parts));
         if (!this.#isLooking) this.#lookLater();
       });
-  }
-
-  #count(added: number): void {
-    this.#subscriptions += added;
-    const max = xdsBounds.subscriptionsMax;
-    if (added > 0 && this.#subscriptions > max) throw overloaded(`${max} resources that clients follow`);
   }
 
   #applied(): void {
@@ -158,9 +156,4 @@ export class XdsServer implements WatcherSource {
     this.#isLooking = this.#open.size > 0;
     if (this.#isLooking) this.#parts.context.clock.setTimer(lookEveryMs, () => this.#look(), { unref: true });
   }
-}
-
-function overloaded(what: string): RollcallError {
-  const message = `this member has ${what} of xDS, the maximum; ask another member, or add one`;
-  return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
 }

@@ -1,9 +1,12 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
+import { apiBounds } from '../api/bounds.ts';
 import type { Follower } from '../api/map-types.ts';
 import type { Watcher } from '../api/traffic-types.ts';
 import type { Caller } from '../api/types.ts';
 import type { MethodName } from '../auth/permissions.ts';
 import { RollcallError } from '../base/errors.ts';
+import { type Holding, quotaKeyOf, type SharedQuota } from '../base/shared-quota.ts';
+import type { TimeSlices } from '../base/time-slices.ts';
 import { type CallContext, outcomeOf, StreamRecord, toCallerError } from '../grpc/call-context.ts';
 import { asBuffer } from '../grpc/method-table.ts';
 import { callStatusOf } from '../grpc/status-errors.ts';
@@ -29,11 +32,16 @@ export interface StreamParts extends ResourceParts {
   readonly versions: Versions;
   /** Throws RollcallError if the state of this member may be wrong. */
   readonly assertServing: () => void;
-  /** The streams of this member follow so many more resources. Throws RollcallError if that is too many. */
-  readonly count: (added: number) => void;
+  readonly slices: TimeSlices;
+  readonly streams: SharedQuota;
+  /** Resources that clients follow. */
+  readonly subscriptions: SharedQuota;
   readonly onRejected: (type: ResourceType, node: XdsNode, caller: Caller, why: string) => void;
   readonly onClosed: (stream: XdsStream) => void;
 }
+
+const streamLimit = `${xdsBounds.streamsMax} streams`;
+const resourceLimit = `${xdsBounds.subscriptionsMax} resources that clients follow`;
 
 /** One stream of xDS, of any method. */
 export class XdsStream {
@@ -47,11 +55,20 @@ export class XdsStream {
   readonly #openedMs: number;
   /** From the first request. */
   #client: { readonly node: XdsNode; readonly resources: ClientResources } | undefined;
+  readonly #slot: Holding;
+  readonly #followed: Holding | undefined;
   #counted = 0;
+  #awaitsSlice = false;
   #nonce = 0;
   #isClosed = false;
 
+  /** Throws OVERLOADED if the member has too many streams. */
   constructor(call: ServerDuplexStream<Buffer, Buffer>, caller: Caller, method: XdsMethod, parts: StreamParts) {
+    const key = quotaKeyOf(caller);
+    const slot = parts.streams.acquire(key, () => this.endWith(overloaded(streamLimit)));
+    if (slot === undefined) throw overloaded(streamLimit);
+    this.#slot = slot;
+    this.#followed = parts.subscriptions.acquire(key, () => this.endWith(overloaded(resourceLimit)), 0);
     this.caller = caller;
     this.#call = call;
     this.#method = method;
@@ -125,7 +142,7 @@ export class XdsStream {
   }
 
   #receive(bytes: Uint8Array): void {
-    const { count, onRejected, pacer, versions } = this.#parts;
+    const { onRejected, versions } = this.#parts;
     const request = parseXdsRequest(bytes, this.#method.isDelta);
     this.#client ??= this.#clientOf(parseNode(request.node));
     const type = this.#method.type ?? resourceTypes.find((each) => typeUrls[each] === request.typeUrl);
@@ -139,9 +156,21 @@ export class XdsStream {
     if (subscription.take(request)) onRejected(type, this.#client.node, this.caller, request.rejection ?? '');
     const added = [...this.#subscriptions.values()].reduce((sum, { size }) => sum + size, -this.#counted);
     this.#counted += added;
-    count(added);
-    if (subscription.owesAnswer) this.#send([type]);
-    if (subscription.isDue) pacer.add(this);
+    if (this.#followed?.grow(added) !== true) throw overloaded(resourceLimit);
+    if (subscription.owesAnswer && !this.#parts.slices.isUsedUp) this.#send([type]);
+    else this.#continue(subscription);
+  }
+
+  /** A client that waits for new resources gets the next time slice. Changes wait for the next round. */
+  #continue(subscription: Subscription): void {
+    const { pacer, slices } = this.#parts;
+    if (!subscription.isDue || this.#awaitsSlice) return;
+    if (!subscription.owesAnswer) return pacer.add(this);
+    this.#awaitsSlice = true;
+    void slices.run(() => {
+      this.#awaitsSlice = false;
+      this.flush();
+    });
   }
 
   #clientOf(node: XdsNode): { readonly node: XdsNode; readonly resources: ClientResources } {
@@ -156,6 +185,7 @@ export class XdsStream {
       isDelta: this.#method.isDelta,
       wildcard: resources.wildcard(type),
       open: (name, onChange) => resources.open(type, name, onChange),
+      isOutOfTime: () => this.#parts.slices.isUsedUp,
       onDue: () => this.#parts.pacer.add(this),
     });
     this.#subscriptions.set(type, subscription);
@@ -172,7 +202,10 @@ export class XdsStream {
       if (subscription?.isDue !== true || this.#call.writableNeedDrain) continue;
       const nonce = `${this.#nonce + 1}`;
       const content = subscription.next(revision, nonce);
-      if (content === undefined) continue;
+      if (content === undefined) {
+        this.#continue(subscription);
+        continue;
+      }
       this.#nonce += 1;
       this.#has.revision = revision;
       this.#has.isForeign = false;
@@ -193,7 +226,13 @@ export class XdsStream {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const subscription of this.#subscriptions.values()) subscription.close();
-    this.#parts.count(-this.#counted);
+    this.#slot.release();
+    this.#followed?.release();
     this.#parts.onClosed(this);
   }
+}
+
+function overloaded(what: string): RollcallError {
+  const message = `this member has ${what} of xDS, the maximum; ask another member, or add one`;
+  return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
 }

@@ -183,7 +183,7 @@ function setUp() {
     access,
     clock,
     observer: new RecordingObserver(),
-    onFatal: (error) => fatal.push(error),
+    onError: (error) => fatal.push(error),
   });
   return { calls, fatal, replica };
 }

@@ -79,7 +79,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
     jwt: { verify: async (token) => ({ issuer: 'test', subject: token, expiresMs: 2 }) },
     clock: new SystemClock(),
     observer,
-    onFatal: (error) => {
+    onError: (error) => {
       throw error;
     },
   });

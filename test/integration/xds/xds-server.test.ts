@@ -47,12 +47,12 @@ function setUp() {
     onChanged: nothing,
   });
   const disconnected: string[] = [];
-  const onFatal = (error: unknown): void => expect.fail(String(error));
+  const onError = (error: unknown): void => expect.fail(String(error));
   const context = {
     clock,
     limits: grpcLimits,
     observer: new RecordingObserver(),
-    onFatal,
+    onError,
     disconnect: (origin: string) => disconnected.push(origin),
   };
   const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined }, context);

@@ -136,7 +136,7 @@ export class Harness {
       clock: new SystemClock(),
       observer: this.observer,
       limits: { ...grpcLimits, ...limits },
-      onFatal: (error) => this.fatal.push(error),
+      onError: (error) => this.fatal.push(error),
     });
   }
 

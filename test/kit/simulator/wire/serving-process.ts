@@ -70,7 +70,7 @@ export class ServingProcess {
       clock: options.clock,
       limits: this.limits,
       observer: options.observer ?? silent,
-      onFatal: options.onFatal,
+      onError: options.onFatal,
     };
     const own = ownServices(context, options);
     this.#streams = own.flatMap(({ streams = [] }) => streams);

@@ -34,7 +34,7 @@ export class ClusterDouble {
         }),
       clock: new SystemClock(),
       observer: new RecordingObserver(),
-      onFatal: (error) => this.#fatal.push(error),
+      onError: (error) => this.#fatal.push(error),
     });
   }
 
