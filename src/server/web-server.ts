@@ -52,7 +52,7 @@ export interface WebServerOptions {
 }
 
 /** Each query that waits for a change holds one. */
-const connectionsMax = 6_000;
+export const webConnectionsMax = 6_000;
 
 /** The HTTP port `listen.web`: what it shows of services depends on the rights of the caller. */
 export function webServer(options: WebServerOptions): HttpServer {
@@ -102,7 +102,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     clock,
     tls,
     quotas,
-    limits: { ...httpLimits, connectionsMax },
+    limits: { ...httpLimits, connectionsMax: webConnectionsMax },
     onConnection: (socket) => connections?.add(socket),
     onError,
   });

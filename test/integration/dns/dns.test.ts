@@ -238,6 +238,7 @@ describe('the server', () => {
       networks,
       queriesPerSecondMax,
       onQuery: (outcome) => outcomes.push(outcome),
+      onError: (error) => outcomes.push(String(error)),
     });
     const port = await server.start('127.0.0.1', 0);
     const udp = createSocket('udp4');
@@ -253,6 +254,7 @@ describe('the server', () => {
       await vi.waitFor(() => expect(outcomes.length).toBeGreaterThan(before), 10_000);
     };
     return {
+      answerer,
       ask,
       clock: replica.clock,
       outcomes,
@@ -260,6 +262,17 @@ describe('the server', () => {
       tcp: () => connect(port, '127.0.0.1').on('error', () => undefined),
     };
   }
+
+  it('responds with SERVFAIL if a response cannot be made, and continues', async () => {
+    const { answerer, ask, outcomes } = await serve('127.0.0.0/8');
+    vi.spyOn(answerer, 'answer')
+      .mockRejectedValueOnce(new Error('later'))
+      .mockImplementationOnce(() => {
+        throw new Error('at once');
+      });
+    for (let i = 0; i < 3; i++) await ask();
+    expect(outcomes).toEqual(['Error: later', 'SERVFAIL', 'Error: at once', 'SERVFAIL', 'NOERROR']);
+  });
 
   it('answers no network that is not listed', async () => {
     const { ask, outcomes, replies, tcp } = await serve('10.0.0.0/8');

@@ -18,7 +18,7 @@ class Harness {
 
   /** A call as grpc-js hands it over. */
   async call(deadline: Date | number, cancelled = false): Promise<void> {
-    const context = { clock: this.clock, limits: grpcLimits, observer: this.observer, onFatal: () => undefined };
+    const context = { clock: this.clock, limits: grpcLimits, observer: this.observer, onError: () => undefined };
     const handler = unaryHandler(context, {
       name: 'Register',
       parse: (bytes) => bytes,

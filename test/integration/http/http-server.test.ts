@@ -170,7 +170,7 @@ describe('the HTTP port', () => {
     text = async () => {
       throw new Error('broken');
     };
-    await expect(ask('/metrics')).rejects.toThrow(/socket hang up/);
+    expect(await ask('/metrics')).toMatchObject({ status: 500, body: expect.not.stringContaining('broken') });
     expect(errors).toEqual([new Error('broken')]);
     text = async () => 'rollcall_up 1\n';
     expect((await ask('/metrics')).status).toBe(200);

@@ -1,7 +1,7 @@
 // What depends on time and rights, on a clock of the test.
 import { EventEmitter } from 'node:events';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { Access } from '../../../src/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
@@ -14,6 +14,7 @@ import { parseNode } from '../../../src/xds/node.ts';
 import { XdsServer } from '../../../src/xds/xds-server.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
+import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { answerOf, requestBytes, type XdsAnswer } from '../../kit/doubles/xds-client.ts';
 
@@ -32,7 +33,7 @@ class Call extends EventEmitter {
   write = (bytes: Buffer): number => this.answers.push(answerOf(bytes));
 }
 
-function setUp() {
+function setUp(quotas?: SmallQuotas) {
   const replica = new ReplicaDouble();
   const { clock, driver } = replica;
   driver.raiseLevel(8);
@@ -55,11 +56,12 @@ function setUp() {
     onError,
     disconnect: (origin: string) => disconnected.push(origin),
   };
-  const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined }, context);
+  const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined, quotas }, context);
   const [service] = server.services;
   if (service?.permissions !== 'anybody') access.permit(service?.permissions ?? {});
-  const open = (resourceNames: readonly string[], versionInfo = ''): Call => {
+  const open = (resourceNames: readonly string[], versionInfo = '', peer = '127.0.0.1:9'): Call => {
     const call = new Call();
+    call.getPeer = () => peer;
     (must(service, 'service').implementation['StreamAggregatedResources'] as unknown as (given: Call) => void)(call);
     call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames, versionInfo }));
     return call;
@@ -173,4 +175,37 @@ it('damaged requests raise only errors for the client', () => {
     }
   });
   fc.assert(property, { seed: 1, numRuns: 5_000 });
+});
+
+it.each([
+  ['streams', [[], []]],
+  ['resources', [['a', 'b']]],
+])('at the limit of %s, a small user replaces a stream of the largest', (what, streams) => {
+  const { open } = setUp(new SmallQuotas(2));
+  const [oldest] = streams.map((names) => open(names));
+  expect(open(['web'], '', '10.0.0.2:9').answers).toHaveLength(1);
+  expect(oldest?.details).toContain(what);
+});
+
+it('many slow names are evaluated a few in each turn, and never while a change is applied', async () => {
+  const { applied, clock, driver, open } = setUp();
+  driver.register('web', 'a');
+  applied();
+  const scans = vi.spyOn(driver.state, 'views').mock;
+  const nowMs = clock.monotonicMs.bind(clock);
+  vi.spyOn(clock, 'monotonicMs').mockImplementation(() => nowMs() + scans.calls.length);
+  const resourceNames = Array.from({ length: 100 }, (_, i) => `t${i}.web.service.consul`);
+  const call = open(resourceNames);
+  for (let turn = 1; turn <= 13; turn++) {
+    call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames, responseNonce: `${turn}` }));
+    expect(scans.calls.length).toBe(Math.min(100, 8 * turn));
+    clock.advance(1);
+    await Promise.resolve();
+  }
+  expect(call.answers.flatMap(({ names }) => names)).toEqual(resourceNames);
+  driver.register('web', 'b');
+  applied();
+  expect(scans.calls.length).toBeLessThan(130);
+  clock.advance(10_000);
+  expect(scans.calls.length).toBe(200);
 });

@@ -1,5 +1,6 @@
 // The values of docs/operating/limits.md are those of the code.
 import { expect, it } from 'vitest';
+import { responseLimits } from '../../../src/api/response-limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { apiBounds } from '../../../src/api/bounds.ts';
 import { lockLimits } from '../../../src/api/locks-api.ts';
@@ -7,19 +8,27 @@ import { serviceCountBounds } from '../../../src/api/service-counts.ts';
 import { must } from '../../../src/base/assert.ts';
 import { applyBounds } from '../../../src/cli/registry/apply-bounds.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
+import { responseBounds } from '../../../src/consul/response-work.ts';
+import { waitingBounds } from '../../../src/consul/waiting.ts';
+import { dnsLimits } from '../../../src/dns/dns-server.ts';
 import { grpcLimits } from '../../../src/grpc/limits.ts';
 import { checkerBounds } from '../../../src/health/checker.ts';
+import { eventStreamBounds } from '../../../src/http/event-streams.ts';
+import { httpLimits } from '../../../src/http/http-server.ts';
 import { membersMax, removedIdsMax } from '../../../src/raft/membership.ts';
 import { movedBytesMax } from '../../../src/replica/entry-weight.ts';
+import { forwardLimits } from '../../../src/replica/forwarding/forward-limits.ts';
 import { growthBounds } from '../../../src/replica/refusals.ts';
 import { writeBounds } from '../../../src/replica/serving/write-calls.ts';
 import { configKeys, initialMembersMax } from '../../../src/server/config-schema.ts';
+import { webConnectionsMax } from '../../../src/server/web-server.ts';
 import { stateMachineBounds } from '../../../src/state-machine/types.ts';
 import { limitBytesMax } from '../../../src/storage/disk-space.ts';
 import { logBufferBytesMax } from '../../../src/telemetry/log-destination.ts';
 import { watchBounds } from '../../../src/watch/watch-bounds.ts';
 import { configTable } from '../../../src/state-machine/config-commands.ts';
 import { configBounds } from '../../../src/state-machine/config-table.ts';
+import { xdsBounds } from '../../../src/xds/bounds.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const defaults = new Map(configKeys().map(({ path, defaultValue }) => [path, defaultValue]));
@@ -121,16 +130,27 @@ const limits: readonly (readonly [string, string])[] = [
   ['bytes waiting for a slow watcher', bytes(set('limits.watchBacklogBytesMax'))],
   ['bytes waiting for all slow watchers', bytes(watchBounds.backlogsBytesMax)],
   ['snapshots on their way to watchers', bytes(watchBounds.snapshotBytesMax)],
-  ['watches of settings', count(apiBounds.configWatchesMax)],
-  ['session streams', count(apiBounds.sessionStreamsMax)],
   ['unanswered pings of a session', count(apiBounds.sessionPingsQueuedMax)],
   ['unread answers of a session', count(grpcLimits.sessionUnsentEndMax)],
   ['writes in progress', count(writeBounds.callsMax)],
+['writes that a follower has forwarded, with their possible results', bytes(forwardLimits.windowBytesMax)],
   ['the registry as a whole, with its history', bytes(set('storage.stateBytesMax'))],
   ['changes that the state store lacks', bytes(set('storage.unflushedBytesMax'))],
   ['services without instances in the metrics', count(serviceCountBounds.goneMax)],
   ['health checks at the same time', count(checkerBounds.probesMax)],
   ['log lines waiting for their reader', bytes(logBufferBytesMax)],
+
+["xDS streams", count(xdsBounds.streamsMax)],
+["resources that xDS clients follow", count(xdsBounds.subscriptionsMax)],
+["event streams", count(eventStreamBounds.streamsMax)],
+["blocking queries of Consul's API", count(waitingBounds.waitingMax)],
+["unread responses of Consul's API", bytes(responseBounds.retainedBytesMax)],
+["unread responses of gRPC, and of the HTTP API", bytes(responseLimits.unreadBytesMax)],
+["connections to the web port", count(webConnectionsMax)],
+["DNS connections", count(dnsLimits.connectionsMax)],
+["watches of settings", count(apiBounds.configWatchesMax)],
+["session streams", count(apiBounds.sessionStreamsMax)],
+["digests for the call map", count(apiBounds.mapDigestsMax)],
 
   ['members that form a cluster', `1 to ${initialMembersMax}`],
   ['members, including learners', count(membersMax)],
@@ -168,6 +188,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['time between two pings of a connection', time(grpcLimits.keepaliveTimeMs)],
   ['answer to a ping, until the connection is cut', time(grpcLimits.keepaliveTimeoutMs)],
   ['connection without a call, until it is closed', time(grpcLimits.connectionIdleMs)],
+['HTTP client that stops reading, until it is disconnected', time(httpLimits.socketTimeoutMs)],
   ['connection without a first HTTP/2 frame', time(grpcLimits.firstFrameTimeoutMs)],
 
   ['addresses of members', count(clientLimits.addressesMax)],

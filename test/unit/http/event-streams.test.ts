@@ -1,10 +1,14 @@
 import type { IncomingMessage } from 'node:http';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Reason } from '../../../src/base/errors.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
+import { EventStreams } from '../../../src/http/event-streams.ts';
 import { JsonFront, type JsonFrontOptions } from '../../../src/http/json-front.ts';
 import type { Page } from '../../../src/http/routes.ts';
+import { textOf } from '../../kit/doubles/consul-cluster.ts';
+import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 function watched(reason: Reason, accept: string): Promise<Page> {
   const assertServing = (): never => {
@@ -26,4 +30,24 @@ it.each([
 
 it('an EventSource without the right to a stream gives up', async () => {
   expect((await watched('PERMISSION_DENIED', 'text/event-stream')).status).toBe(403);
+});
+
+it('a stream ends with an event if a smaller user needs its place, or if its source fails', async () => {
+  const onError = vi.fn();
+  const streams = new EventStreams({
+    access: { endOf: () => undefined },
+    clock: new ManualClock(),
+    callerOf: async ({ url = '' }) => ({ actor: url, origin: '' }),
+    assertServing: vi.fn(),
+    quotas: new SmallQuotas(2),
+    onError,
+  });
+  const source = { take: () => Promise.reject(new Error('bug')), close: vi.fn() };
+  const open = (url: string): Promise<Page> => streams.page({ url, socket: {} } as IncomingMessage, () => source);
+  const [oldest] = [await open('large'), await open('large')];
+  await expect(open('large')).rejects.toThrow('the maximum');
+  const other = await open('small');
+  expect(await textOf(oldest)).toMatch(/^event: end\n.*"status":429/);
+  expect(await textOf(other)).toMatch(/^event: end\n.*"status":500/);
+  expect(onError).toHaveBeenCalledExactlyOnceWith(new Error('bug'));
 });

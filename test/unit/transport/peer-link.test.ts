@@ -1,0 +1,25 @@
+import { expect, it, vi } from 'vitest';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { type LinkOwner, PeerLink } from '../../../src/transport/peer-link.ts';
+import type { PeerWire } from '../../../src/transport/peer-wire.ts';
+import { transportDefaults as limits } from '../../../src/transport/transport-limits.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+it('a link drops a message above the size limit, and sends one at the limit', () => {
+  const clock = new ManualClock();
+  const head = new Uint8Array(10);
+  const written: number[] = [];
+  const openMessages: PeerWire['openMessages'] = (_address, events) => {
+    clock.nextTurn(() => events.onAccepted(head));
+    return { write: (batch) => void written.push(batch.length), end: vi.fn(), cancel: vi.fn() };
+  };
+  const owner = { batchHead: () => head, onAnswer: vi.fn(), onConnected: vi.fn() } as unknown as LinkOwner;
+  const wire = { openMessages } as PeerWire;
+  const link = new PeerLink({ to: 'b', address: 'b:1', wire, clock, random: new SeededRandom(1), limits, owner });
+  link.start();
+  clock.advance(1);
+  const send = (bytes: number): boolean => link.send([{ bytes, parts: [new Uint8Array(bytes)] }]);
+  expect([send(limits.messageBytesMax - 9), send(limits.messageBytesMax - 10)]).toEqual([false, true]);
+  clock.advance(1);
+  expect(written).toEqual([10, limits.messageBytesMax]);
+});
