@@ -91,19 +91,22 @@ export class ServiceView {
   /** Each registration passes here. */
   #applied({ events }: AppliedTurn): void {
     if (this.#followed.size === 0) return;
-    const changed = new Set<Map<string, Followed>>();
-    for (const { name } of events) {
+    const changed = new Map<Map<string, Followed>, number>();
+    for (const { name, revision } of events) {
       const questions = this.#followed.get(name.namespace)?.get(name.service);
-      if (questions !== undefined) changed.add(questions);
+      if (questions !== undefined) changed.set(questions, revision);
     }
-    for (const questions of changed) this.#look(questions);
+    for (const [questions, revision] of changed) this.#look(questions, revision);
   }
 
-  #look(questions: ReadonlyMap<string, Followed>): void {
+  /** @param revision Of the last change of the service. Default: unknown. */
+  #look(questions: ReadonlyMap<string, Followed>, revision: number = Infinity): void {
     for (const followed of questions.values()) {
       const { answer: before, question, readers } = followed;
-      // Every change concerns these readers, so apply need not wait for their questions, of which there may be thousands.
-      if (question.everything !== true) {
+      if (question.everything === true) {
+        // Every change concerns these readers, so apply need not evaluate their questions, which may be thousands.
+        if (revision <= before.revision) continue;
+      } else {
         followed.answer = this.read(question);
         if (offersSame(before, followed.answer)) continue;
       }

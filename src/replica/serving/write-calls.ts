@@ -358,8 +358,9 @@ export class WriteCalls {
   #takeDeferred(): Call[] {
     let bytes = this.#windowBytes;
     for (const call of this.#waiting) {
+      const fits = bytes === 0 || bytes + call.forwardBytes <= forwardLimits.windowBytesMax;
+      call.isDeferred = !fits && call.forwardBytes > forwardLimits.smallBytesMax;
       bytes += call.forwardBytes;
-      call.isDeferred = bytes > forwardLimits.windowBytesMax && call.forwardBytes > forwardLimits.smallBytesMax;
     }
     const deferred = this.#waiting.filter((call) => call.isDeferred);
     if (deferred.length > 0) this.#waiting = this.#waiting.filter((call) => !call.isDeferred);

@@ -90,7 +90,11 @@ const kinds: readonly (readonly [name: string, sizeMin: number, request: (i: num
   ['transactions', mib, (i) => http('/v1/txn', txn(i))],
   // Each filter differs, so that no response is shared.
   ['filtered services', serviceBytes, (i) => http(`/v1/health/service/web?filter=${filter.replace('x0', `y${i}`)}`)],
-  ['gRPC pages', serviceBytes, () => grpc('Discover', v1.DiscoverRequest.encode({ service: 'web' }).finish()).catch(overloaded)],
+  [
+    'gRPC pages',
+    serviceBytes,
+    () => grpc('Discover', v1.DiscoverRequest.encode({ service: 'web' }).finish()).catch(overloaded),
+  ],
   ['JSON pages', serviceBytes, () => http('/api/v1/registry/discover?service=web')],
   ['xDS subscriptions', names, xds],
 ];
@@ -101,7 +105,10 @@ describe.runIf(process.platform === 'linux')('three members stay within 2 GiB an
     cluster = new ProcessCluster({ directory, members: await planMembers(3, true) });
     cluster.startAll();
     const { leaderId } = await cluster.whole(60_000);
-    const { client, web } = must(cluster.members.find(({ id }) => id !== leaderId), 'a follower');
+    const { client, web } = must(
+      cluster.members.find(({ id }) => id !== leaderId),
+      'a follower',
+    );
     follower = { grpc: `127.0.0.1:${client}`, http: `http://127.0.0.1:${web}` };
     for (let i = 0; i < keys; i++) await vi.waitFor(() => http(`/v1/kv/big/${i}`, 'x'.repeat(mib / 2)), 60_000);
     for (let first = 0; first < instances; first += 100) {

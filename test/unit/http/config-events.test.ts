@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest';
 import type { ConfigBatch } from '../../../src/api/config-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
 import { renderBatch } from '../../../src/grpc/render-config.ts';
 import { apiTypesOf } from '../../../src/http/api-types.ts';
 import { ConfigEvents } from '../../../src/http/config-events.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('a stream of keys has one batch made, and the next one when that is taken', async () => {
   let made = 0;
@@ -25,13 +27,13 @@ it('a stream of keys has one batch made, and the next one when that is taken', a
   const request = { namespace: 'default', prefix: '', resumeRevision: 0, clusterId: '' };
   const caller = { actor: 'anonymous', origin: '' };
   const types = apiTypesOf(fileDescriptors());
-  const events = new ConfigEvents({ config: { watch }, renderBatch }, types, request, caller, () => wake());
+  const slices = new TimeSlices(new ManualClock());
+  const events = new ConfigEvents({ config: { watch }, renderBatch, slices }, types, request, caller, () => wake());
   const next = async (): Promise<string> => {
     const woken = new Promise<void>((resolve) => (wake = resolve));
-    expect(events.take()).toBe('');
-    expect(events.take()).toBe('');
+    expect(await Promise.all([events.take(), events.take()])).toEqual(['', '']);
     await woken;
-    return must(events.take(), 'a batch');
+    return must(await events.take(), 'a batch');
   };
   expect(await next()).toMatch(/^data: .*"toRevision":"1".*\n\n$/);
   expect(made).toBe(1);
