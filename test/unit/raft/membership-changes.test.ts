@@ -20,6 +20,39 @@ function withLearner(): Network {
   return net;
 }
 
+describe("a follower's read during the change a b c -> a b d", () => {
+  /** Only the leader a and one follower know of the change, and they reach nobody else. */
+  function jointWith(follower: string): Network {
+    const net = withLearner();
+    net.isolate('a', follower);
+    net.change('a', [promote('d'), remove('c')]);
+    net.settle(({ kind }) => kind === 'append');
+    net.lose();
+    expect(inForce(net, 'a')).toBe('a b c -> a b d');
+    return net;
+  }
+
+  it.each(['c', 'd'])('waits for a round if it comes from %s, which votes in one half only', (id) => {
+    const net = jointWith(id);
+    const context = net.member(id).read();
+    net.checkers.readAsked(context);
+    net.settle();
+    expect(net.member(id).confirmed).toEqual([]);
+    net.heal();
+    net.tick('a', 2);
+    net.settle(({ kind }) => kind !== 'append');
+    expect(net.member(id).confirmed).toMatchObject([{ context }]);
+  });
+
+  it('needs no round if it comes from b, which votes in both halves', () => {
+    const net = jointWith('b');
+    const context = net.member('b').read();
+    net.checkers.readAsked(context);
+    net.settle(({ kind }) => kind === 'read-index' || kind === 'read-index-reply');
+    expect(net.member('b').confirmed).toMatchObject([{ context }]);
+  });
+});
+
 describe('a change of the membership', () => {
   it('is in force on each member from the moment at which it holds the entry', () => {
     const net = threeOfFive();

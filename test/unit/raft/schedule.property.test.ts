@@ -54,6 +54,17 @@ describe('random schedules of a cluster', () => {
     expect(rare).toEqual([]);
   });
 
+  it('serve no stale read when a partition follows a change of voters', { timeout: 36_000_000 }, () => {
+    const totals = { ...nothing };
+    for (let seed = firstSeed; seed < firstSeed + count; seed++) {
+      add(
+        totals,
+        repeatable(seed, () => runSchedule(seed, eventsPerSchedule, 'joint-reads')),
+      );
+    }
+    expect(Math.min(totals.changes, totals.reads)).toBeGreaterThanOrEqual(Math.floor(count / 4));
+  });
+
   it(`keep them through ${changes} changes of members`, { timeout: 36_000_000 }, () => {
     const totals = { ...nothing };
     let schedules = 0;

@@ -4,7 +4,7 @@ import { holds, isJoint, isVoter, membersOf } from '../../../src/raft/membership
 import type { Membership } from '../../../src/raft/membership.ts';
 import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
 import type { Member } from './member.ts';
-import { membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
 import { bytesOf, Network } from './network.ts';
 
 export interface ScheduleResult {
@@ -44,8 +44,11 @@ export function runSchedule(seed: number, events: number, focus: Focus = 'anythi
   return new Schedule(seed, focus).run(events);
 }
 
-/** `membership`: members come, go and change places as fast as the cluster lets them; the faults are the same. */
-export type Focus = 'anything' | 'membership';
+/**
+ * `membership`: members come, go and change places as fast as the cluster lets them; the faults are the same.
+ * `joint-reads`: in addition, a partition follows each change of voters, and members read on both sides.
+ */
+export type Focus = 'anything' | 'membership' | 'joint-reads';
 
 /** Few enough faults that most of what is ordered is carried out, and ticks enough to elect anew behind each. */
 const busyWithMembership = {
@@ -68,6 +71,7 @@ class Schedule {
   readonly #net: Network;
   readonly #weights: Weights;
   readonly #inOrder: boolean;
+  readonly #focus: Focus;
   #proposed = 0;
   #crashes = 0;
   #snapshots = 0;
@@ -75,6 +79,7 @@ class Schedule {
 
   constructor(seed: number, focus: Focus) {
     this.#random = new SeededRandom(seed);
+    this.#focus = focus;
     const count = [1, 2, 3, 3, 3, 5][this.#below(6)] ?? 3;
     this.#inOrder = this.#below(2) === 0;
     // Small bounds, so that windows fill and logs are compacted within a short life.
@@ -105,11 +110,13 @@ class Schedule {
       transfer: this.#below(25),
       suspect: this.#below(12),
     };
-    if (focus === 'membership') this.#weights = { ...this.#weights, ...busyWithMembership };
+    if (focus !== 'anything') this.#weights = { ...this.#weights, ...busyWithMembership };
     const changes = this.#weights.change > 0;
+    // With learners, the first change can replace a voter.
+    const learners = focus === 'joint-reads' ? names.slice(count, count + 2).map((id) => learnerOf(id)) : [];
     this.#net = new Network({
       members: names.slice(0, changes ? names.length : count),
-      membership: membershipOf(names.slice(0, count)),
+      membership: membershipOf(names.slice(0, count), { learners }),
       settings,
       randomOf: (id) => new SeededRandom(seed * 8 + id.charCodeAt(0)),
     });
@@ -119,6 +126,7 @@ class Schedule {
 
   run(events: number): ScheduleResult {
     const net = this.#net;
+    if (this.#focus === 'joint-reads') this.#recover();
     for (let event = 0; event < events; event++) {
       this.#event();
       this.#streamSnapshots();
@@ -193,6 +201,24 @@ class Schedule {
     if (membershipIndex > commit || isJoint(membership) || !ownTermCommitted) {
       throw new Error(`${member.id} takes a change at ${result.index} behind one at ${membershipIndex}`);
     }
+    if (this.#focus === 'joint-reads' && isJoint(member.raft.membership)) this.#readAcrossPartition(member);
+  }
+
+  /** The leader's side gets no ticks, so it does not step down while the other side may elect a leader and commit. */
+  #readAcrossPartition(leader: Member): void {
+    const net = this.#net;
+    const side = [leader.id, this.#pick(leader.raft.membership.voters).id];
+    net.heal();
+    net.isolate(...side);
+    for (let tick = 0; tick < 40; tick++) {
+      for (const member of net.running) {
+        if (!side.includes(member.id)) member.raft.tick();
+        if (this.#below(8) === 0) net.checkers.readAsked(member.read());
+        member.write();
+      }
+      net.settle();
+    }
+    net.heal();
   }
 
   #drawChange(membership: Membership): MembershipChange {

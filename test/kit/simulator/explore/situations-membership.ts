@@ -57,6 +57,26 @@ export const memberships: readonly Situation[] = [
     budget: { ...changeBudget, proposals: 1, changes: 0 },
   },
   {
+    name: 'read-in-the-new-half',
+    about: 'A deposed leader and a reader are a majority of the new voters only; the old voters have committed since.',
+    members: 5,
+    script(script) {
+      leaderA(script);
+      for (const id of ['d', 'e']) {
+        script.change('a', demote(id));
+        script.settle();
+      }
+      script.change('a', demote('c'), promote('d'));
+      script.settleAmong('a', 'd');
+      script.lose();
+      script.doubt('b', 'c');
+      script.elect('b', 'c');
+      script.lose();
+      script.read('d');
+    },
+    budget: { ...noBudget, beats: 1, repeats: 1, reads: 1 },
+  },
+  {
     name: 'change-of-a-deposed-leader',
     about: 'A leader that is cut off has changed the membership on its own disk; another leads and may change it, too.',
     members: 3,
