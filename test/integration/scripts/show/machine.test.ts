@@ -24,6 +24,30 @@ it('lets a process of the fleet wait for members that take long', async () => {
   try {
     await until(() => service.incarnation > 0 || service.failure !== '', 'an answer');
     expect([service.incarnation, service.failure]).toEqual([9, '']);
+    // It may be killed before its first renewal.
+    expect(service.renewedAtMs).toBeGreaterThan(0);
+  } finally {
+    await service.end('SIGKILL');
+    member.kill();
+  }
+});
+
+it.each([
+  ['fails if its lease ends early', 3_600_000, /^its lease ended \d+ ms early$/],
+  ['only registers again if its time to live had passed', 1, /^$/],
+])('a process of the fleet %s', async (_title, ttlMs, failure) => {
+  let incarnation = 0;
+  const results = [{ leaseId: 1, status: v1.KeepAliveStatus.KEEP_ALIVE_STATUS_UNKNOWN }];
+  const member = await FakeMember.start({
+    unary: () => v1.RegisterResponse.encode({ header: { member: 'a' }, incarnation: ++incarnation, leaseId: 1 }),
+    keepAlive: (stream) =>
+      stream.once('data', () => stream.write(Buffer.from(v1.KeepAliveResponse.encode({ results }).finish()))),
+  });
+  const options = { service: 'greeter', id: 'greeter-1', servers: [member.address], ttlMs };
+  const service = new FleetProcess({ ...options, onExit: () => undefined });
+  try {
+    await until(() => service.incarnation > 1 || service.failure !== '', 'the end of the lease');
+    expect(service.failure).toMatch(failure);
   } finally {
     await service.end('SIGKILL');
     member.kill();
