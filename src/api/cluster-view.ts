@@ -4,6 +4,7 @@ import { callableSet } from '../base/choose-instances.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
 import { countCallable, type Place, Recovery, withFallback } from '../base/fallback.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
 import { unknownAgeMs } from '../replica/serving/freshness.ts';
 import type { Replica } from '../replica/types.ts';
 import type { ServiceName } from '../state-machine/interfaces.ts';
@@ -11,14 +12,16 @@ import { type FallbackPolicy, fallbackOf, policyOf, policyTableName } from '../s
 import { serviceTarget } from './allowed-commands.ts';
 import { apiBounds } from './bounds.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
-import type { RemoteInstances, RemoteReport, RemoteService, RemoteSource } from './remote-types.ts';
+import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';
 import { keyOf, type ServiceSet } from './service-sets.ts';
 import type { ServiceQuestion, ServiceView } from './service-view.ts';
 
-export interface PlacedQuestion extends ServiceQuestion {
+export interface PlacedQuestion extends ServiceQuestion, RemoteRequest {
   /** Another cluster, or this one by its name and without a fallback. Default: this one, with its fallback. */
   readonly cluster?: string;
 }
+
+type PlacedService = Pick<PlacedQuestion, 'cluster' | keyof RemoteRequest>;
 
 export interface ClusterViewOptions {
   readonly view: Pick<ServiceView, 'follow' | 'read'>;
@@ -43,6 +46,7 @@ interface Mixed {
 const none: ServiceSet = { set: callableSet([]), all: [], registered: 0, callable: 0, revision: 0 };
 /** While calls come back, their shares change so often. */
 const stepMs = 1_000;
+const retryMs = 5_000;
 
 /** `ServiceView` with the other clusters: what can be called in one of them, or here and by a fallback. */
 export class ClusterView {
@@ -90,7 +94,8 @@ export class ClusterView {
     const { access, replica } = this.#options;
     replica.assertServing();
     access?.check('Resolve', caller, () => [serviceTarget(question)]);
-    return this.read(question);
+    // All DNS callers have one identity.
+    return this.read({ ...question, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
   }
 
   /** Instances elsewhere have ids and zones that begin with their cluster. Those behind a gateway are left out. */
@@ -103,20 +108,20 @@ export class ClusterView {
   }
 
   /** Throws INVALID_FIELD if no cluster has this name. */
-  elsewhere(cluster: string, name: ServiceName): Elsewhere {
+  elsewhere(cluster: string, name: RemoteRequest): Elsewhere {
     const remote = this.#options.remotes.read(cluster, name);
     if (remote !== undefined) return { ...remote, cluster };
     throw invalidField('cluster', `is ${cluster}, which this cluster does not know; see \`rollcall remote list\``);
   }
 
   /** The other clusters of a question, in their order. A fallback passes over those that it cannot follow. */
-  sources(question: Pick<PlacedQuestion, 'cluster' | 'namespace' | 'service'>): Elsewhere[] {
+  sources(question: PlacedService): Elsewhere[] {
     const { cluster = '' } = question;
     if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, question)];
     return this.#namedFor(question).flatMap((each) => unlessRefused(() => this.elsewhere(each, question)));
   }
 
-  #namedFor(question: Pick<PlacedQuestion, 'cluster' | 'namespace' | 'service'>): readonly string[] {
+  #namedFor(question: PlacedService): readonly string[] {
     const { cluster = '' } = question;
     return cluster === '' ? (this.fallbackOf(question)?.clusters ?? []) : [cluster];
   }
@@ -161,14 +166,15 @@ export class ClusterView {
   }
 
   /** The same for `sources` alone. */
-  followElsewhere(question: Pick<PlacedQuestion, 'cluster' | 'namespace' | 'service'>, reader: () => void): () => void {
+  followElsewhere(question: PlacedService, reader: () => void): () => void {
     const { clock, remotes, replica } = this.#options;
     const listener = (): void => reader();
-    const stops = this.#namedFor(question).flatMap((cluster) =>
-      unlessRefused(() => remotes.listen(cluster, question, listener)),
-    );
-    // Nothing says when a member first hears a leader.
-    const timer = replica.ageMs() === unknownAgeMs ? clock.setTimer(stepMs, listener, { unref: true }) : undefined;
+    const named = this.#namedFor(question);
+    const stops = named.flatMap((cluster) => unlessRefused(() => remotes.listen(cluster, question, listener)));
+    // Nothing says when a member first hears a leader, or when it has capacity for a rejected service.
+    const isStarting = replica.ageMs() === unknownAgeMs;
+    const mustPoll = isStarting || stops.length < named.length;
+    const timer = mustPoll ? clock.setTimer(isStarting ? stepMs : retryMs, listener, { unref: true }) : undefined;
     this.#onOrders.add(listener);
     return () => {
       this.#onOrders.delete(listener);

@@ -1,13 +1,15 @@
 import { matchAll } from '../filter/compile-filter.ts';
-import type { ServiceName } from '../state-machine/interfaces.ts';
 import { serviceTarget } from './allowed-commands.ts';
 import type { ClusterView } from './cluster-view.ts';
-import type { RemoteReport } from './remote-types.ts';
+import type { RemoteReport, RemoteRequest } from './remote-types.ts';
 import type { FallbackReport } from './traffic-types.ts';
 
 /** Where the calls to a service go, and why; undefined: it has no fallback. */
-export function fallbackReport(clusters: ClusterView, { namespace, service }: ServiceName): FallbackReport | undefined {
-  const question = { namespace, service, endpoint: '', protocol: '', matcher: matchAll };
+export function fallbackReport(
+  clusters: ClusterView,
+  { namespace, quotaKey, service }: RemoteRequest,
+): FallbackReport | undefined {
+  const question = { namespace, service, quotaKey, endpoint: '', protocol: '', matcher: matchAll };
   const fallback = clusters.fallbackOf(question);
   if (fallback === undefined) return undefined;
   const { callable, set } = clusters.read(question);

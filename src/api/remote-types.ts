@@ -1,5 +1,11 @@
 import type { ServiceName } from '../state-machine/interfaces.ts';
 
+/** A service in another cluster, and who requests it. */
+export interface RemoteRequest extends ServiceName {
+  /** See `quotaKeyOf`. A request without one, such as a report, neither evicts a service nor prolongs its time. */
+  readonly quotaKey?: string | undefined;
+}
+
 /** The instances of a service in another cluster. Another object after each change. */
 export interface RemoteInstances {
   /** Encoded InstanceViews that this member has checked. */
@@ -44,9 +50,9 @@ export interface RemoteReport {
 /** The other clusters. A member follows a service there while somebody reads or listens, and for some minutes more. */
 export interface RemoteSource {
   /** Undefined: no cluster has this name. Throws RollcallError OVERLOADED if too many services are followed. */
-  read(cluster: string, name: ServiceName): RemoteService | undefined;
+  read(cluster: string, name: RemoteRequest): RemoteService | undefined;
   /** Calls the listener after each change of what `read` returns, but not for its age. Returns how to end that. */
-  listen(cluster: string, name: ServiceName, listener: () => void): () => void;
+  listen(cluster: string, name: RemoteRequest, listener: () => void): () => void;
   reports(): readonly RemoteReport[];
 }
 

@@ -5,6 +5,7 @@ import { encodeBody, encodeHead, joined, writePut } from '../watch/batch-encoder
 import type { WatchSink } from '../watch/types.ts';
 import { modifyRevisionOf } from '../watch/view-reader.ts';
 import type { ClusterView, Elsewhere } from './cluster-view.ts';
+import type { RemoteRequest } from './remote-types.ts';
 import type { WatchCreateRequest } from './types.ts';
 
 export interface RemoteWatchParts {
@@ -19,7 +20,7 @@ export interface RemoteWatchParts {
 }
 
 interface RemoteWatch {
-  readonly request: WatchCreateRequest;
+  readonly request: WatchCreateRequest & RemoteRequest;
   /** Counts its batches: those of different clusters have no revision in common. */
   revision: number;
   /** What its last batch was made from; undefined: there was none. */
@@ -49,7 +50,7 @@ export class RemoteWatches {
     return this.#watches.size;
   }
 
-  create(request: WatchCreateRequest): void {
+  create(request: WatchCreateRequest & RemoteRequest): void {
     const watch = {
       request,
       revision: Math.min(request.resumeRevision, 2 ** 52),

@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts';
 import { invalidField } from '../base/errors.ts';
 import { calledNow } from '../base/fallback.ts';
 import type { Random } from '../base/random.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
 import { matchAll } from '../filter/compile-filter.ts';
 import type { ChecksReport, HealthReport, HealthReports } from '../health/types.ts';
 import type { Replica } from '../replica/types.ts';
@@ -92,12 +93,13 @@ export class ReplicatedTrafficApi implements TrafficApi {
 
   resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer> {
     const { clusters } = this.#options;
+    const question = { ...request, quotaKey: quotaKeyOf(caller) };
     const attempt = (): Promise<ResolveAnswer | undefined> =>
       this.#read('Resolve', request, request, caller, () =>
-        clusters.isPending(request) ? undefined : this.#resolved(request),
+        clusters.isPending(question) ? undefined : this.#resolved(request),
       );
     // It waits outside the admission: a slow cluster elsewhere must not keep others from reading here.
-    const again = (): Promise<ResolveAnswer> => clusters.known(request).then(() => this.resolve(request, caller));
+    const again = (): Promise<ResolveAnswer> => clusters.known(question).then(() => this.resolve(request, caller));
     return attempt().then((answer) => answer ?? again());
   }
 
@@ -134,7 +136,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
           ? state.views(namespace, service, afterId, pageSize, explainedBytesMax)
           : { views: one === undefined ? [] : [one], more: false };
       const whole = view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
-      const fallback = fallbackReport(this.#options.clusters, request);
+      const fallback = fallbackReport(this.#options.clusters, { namespace, service, quotaKey: quotaKeyOf(caller) });
       const answer = {
         ...(fallback && { fallback }),
         header: readHeader(replica, consistency),

@@ -1,5 +1,6 @@
 import type { Access } from '../auth/access.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
 import type { Uint64 } from '../base/wire-writer.ts';
 import { unknownAgeMs } from '../replica/serving/freshness.ts';
 import type { Replica } from '../replica/types.ts';
@@ -180,7 +181,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
         sender: () => ({ member: replica.memberId, clusterId: replica.clusterId }),
         onEnded: (watchId, error) => this.#stream.fail(watchId, error),
       });
-      this.#remote.create(request);
+      this.#remote.create({ ...request, quotaKey: quotaKeyOf(this.#caller) });
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
       if (this.#takeOpening(request)) this.#failWith(request.watchId, error);

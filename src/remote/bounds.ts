@@ -3,6 +3,8 @@ const mib = 1024 * 1024;
 /** Of one member, for each other cluster. */
 export const remoteBounds = {
   servicesMax: 1_000,
+  /** Of services without instances, for new ones. Each costs two messages, which count towards `bytesPerSecondMax`. */
+  replacementsPerSecondMax: 500,
   /** The instances of one service, and of all. */
   serviceBytesMax: 8 * mib,
   bytesMax: 64 * mib,

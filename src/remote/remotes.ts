@@ -2,20 +2,24 @@ import { X509Certificate } from 'node:crypto';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessRefused } from '../api/cluster-view.ts';
-import type { RemoteReport, RemoteService, RemoteSource } from '../api/remote-types.ts';
+import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../api/remote-types.ts';
 import type { Clock } from '../base/clock.ts';
 import { pemParts } from '../base/pem.ts';
+import type { Quotas } from '../base/shared-quota.ts';
 import type { Channel } from '../client/connection/channel.ts';
 import type { Replica } from '../replica/types.ts';
-import type { ServiceName } from '../state-machine/interfaces.ts';
 import { allServices, policiesOf, policyTableName, type RemotePolicy } from '../state-machine/policy-table.ts';
-import { RemoteCluster } from './remote-cluster.ts';
+import { remoteBounds } from './bounds.ts';
+import { type ClusterHost, RemoteCluster } from './remote-cluster.ts';
 
 export interface RemotesOptions {
   readonly replica: Pick<Replica, 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly clock: Clock;
   /** Has a file NAME.token for each cluster that wants one; '': there are none. */
   readonly tokenDirectory: string;
+  readonly quotas: () => Quotas;
+  /** See ClusterHost. */
+  readonly onContact?: ((cluster: string, problem: string) => void) | undefined;
 }
 
 interface Known {
@@ -44,12 +48,12 @@ export class Remotes implements RemoteSource {
     });
   }
 
-  read(cluster: string, name: ServiceName): RemoteService | undefined {
+  read(cluster: string, name: RemoteRequest): RemoteService | undefined {
     const known = this.#known.get(cluster);
     return known && { ...known.cluster.read(name), gateway: known.record.gateway };
   }
 
-  listen(cluster: string, name: ServiceName, listener: () => void): () => void {
+  listen(cluster: string, name: RemoteRequest, listener: () => void): () => void {
     return this.#known.get(cluster)?.cluster.listen(name, listener) ?? (() => undefined);
   }
 
@@ -87,15 +91,26 @@ export class Remotes implements RemoteSource {
       this.#known.set(name, {
         record,
         revision,
-        cluster: known?.cluster ?? new RemoteCluster(line, () => replica.clusterId),
+        cluster: known?.cluster ?? new RemoteCluster(line, this.#hostOf(name)),
       });
     }
     for (const [name, { cluster }] of before) if (!this.#known.has(name)) cluster.close();
     for (const stop of this.#standing) stop();
     const named = [...policiesOf(table, 'fallback')].filter(({ service }) => service !== allServices);
     this.#standing = named.flatMap((name) =>
-      name.policy.clusters.flatMap((cluster) => unlessRefused(() => this.listen(cluster, name, () => undefined))),
+      name.policy.clusters.flatMap((cluster) =>
+        unlessRefused(() => this.#known.get(cluster)?.cluster.pin(name) ?? []).flat(),
+      ),
     );
+  }
+
+  #hostOf(name: string): ClusterHost {
+    const { onContact, quotas, replica } = this.#options;
+    return {
+      ownId: () => replica.clusterId,
+      quota: quotas().create(`remote_services:${name}`, remoteBounds.servicesMax),
+      onContact: (problem) => onContact?.(name, problem),
+    };
   }
 
   /** Only with what the record and the token file say: the credentials of this process are for its own cluster. */

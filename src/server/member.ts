@@ -30,7 +30,7 @@ import { MemberReplica } from '../replica/member-replica.ts';
 import type { ConsensusPort } from '../replica/consensus/consensus-port.ts';
 import { type ReplicaTimes, replicaTimes } from '../replica/times.ts';
 import type { ReplicaStatus } from '../replica/types.ts';
-import { Remotes } from '../remote/remotes.ts';
+import { Remotes, type RemotesOptions } from '../remote/remotes.ts';
 import { RegistryState } from '../state-machine/registry-state.ts';
 import { stateMachineBounds } from '../state-machine/types.ts';
 import { type DirectoryLock, lockDirectory } from '../storage/directory-lock.ts';
@@ -71,6 +71,7 @@ export interface MemberOptions
   readonly clusterName?: string;
   /** The directory with the tokens for other clusters. Default: there are none. */
   readonly remoteTokens?: string;
+  readonly onRemoteContact?: RemotesOptions['onContact'];
   /** Absolute. */
   readonly dataDirectory: string;
   /** As NodeDisk.open. Default false. */
@@ -167,7 +168,13 @@ export class Member {
     const advertised = [options.clientAddress, options.peerAddress];
     const onFatal = (error: unknown): void => options.replicaObserver.fatal(error);
     this.onError = options.grpcObserver.requestFailed?.bind(options.grpcObserver) ?? onFatal;
-    this.#remotes = new Remotes({ replica, clock, tokenDirectory: options.remoteTokens ?? '' });
+    this.#remotes = new Remotes({
+      replica,
+      clock,
+      tokenDirectory: options.remoteTokens ?? '',
+      quotas: () => this.quotas,
+      onContact: options.onRemoteContact,
+    });
     const services = composeServices({
       ...options,
       remotes: this.#remotes,

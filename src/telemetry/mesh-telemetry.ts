@@ -19,7 +19,7 @@ const unanswered: Partial<Readonly<Record<QueryOutcome, string>>> = {
   limited: 'a network makes too many DNS queries: put a cache before the members, or raise dns.queriesPerSecondMax',
 };
 
-/** Counts and logs what xDS and DNS do. */
+/** Counts and logs what xDS, DNS and the connections to other clusters do. */
 export class MeshTelemetry implements XdsObserver {
   readonly #options: MeshTelemetryOptions;
   readonly #gate: RateGate;
@@ -44,6 +44,12 @@ export class MeshTelemetry implements XdsObserver {
     this.#options.metrics.dnsQueries.inc({ outcome });
     const message = unanswered[outcome];
     if (message !== undefined) this.#warn(outcome, message, { address });
+  };
+
+  readonly remoteContact = (cluster: string, problem: string): void => {
+    const { logger } = this.#options;
+    if (problem === '') logger.info({ cluster }, 'a remote cluster is reachable again');
+    else logger.warn({ cluster, problem }, 'a remote cluster is unreachable; callers get its last known instances');
   };
 
   #warn(kind: string, message: string, fields: Readonly<Record<string, unknown>>): void {

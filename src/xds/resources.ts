@@ -3,6 +3,7 @@ import type { Access } from '../auth/access.ts';
 import type { Identity } from '../auth/identity.ts';
 import type { MethodName } from '../auth/permissions.ts';
 import { RollcallError } from '../base/errors.ts';
+import { quotaKeyOf } from '../base/shared-quota.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { policyOf, policyTableName } from '../state-machine/policy-table.ts';
 import { clusterOf } from './clusters.ts';
@@ -76,7 +77,7 @@ export class ClientResources {
   #endpoints(name: string, cluster: NamedCluster, onChange: () => void): ResourceReader {
     const { access, feed } = this.#parts;
     const target = serviceTarget(cluster);
-    const followed = feed.follow(cluster, onChange);
+    const followed = feed.follow(cluster, onChange, quotaKeyOf(this.#client.caller));
     const names = this.#followed.get(target) ?? new Set();
     this.#followed.set(target, names.add(name));
     let checked = { revision: -1, isAllowed: false };

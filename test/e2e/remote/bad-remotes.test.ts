@@ -94,6 +94,7 @@ it('a remote that hangs', async () => {
   onTestFinished(() => member.kill());
   await here.client.setRemote('silent', { servers: [member.address] });
   await expectNamed('silent', /no answer within 2000 ms/);
+  await expect.poll(() => here.cluster.logTail('a'), soon).toMatch(/silent.*a remote cluster is unreachable/);
 });
 
 it('a remote whose certificate has expired', async () => {
@@ -113,4 +114,11 @@ it('a remote whose certificate has expired', async () => {
 it('a remote that is this cluster', async () => {
   await here.client.setRemote('mirror', { servers: [here.address] });
   await expectNamed('mirror', /members of this cluster/);
+});
+
+it.each(['table', 'json'])('`remote add` rejects the address of this cluster (%s)', async (format) => {
+  const args = ['remote', 'add', 'self', '--servers', here.address, '--server', here.address, '--output', format];
+  const { output, status } = spawnSync(process.execPath, [launcher, ...args], { encoding: 'utf8' });
+  expect([status, output.join('')]).toEqual([2, expect.stringContaining('these are members of this cluster')]);
+  expect((await here.client.listRemotes()).remotes.map(({ name }) => name)).not.toContain('self');
 });

@@ -205,3 +205,18 @@ describe('limits', () => {
     await expect.poll(async () => (await us.client.listRemotes()).remotes, soon).toHaveLength(apiBounds.remotesMax);
   });
 });
+
+it('falls back for a real service after DNS queries for more unknown names than a member can follow', async () => {
+  await us.put('late', 9);
+  await here.client.setRemote('far', { servers: [us.address] });
+  await here.client.setPolicy('*', { fallback: { clusters: ['far'] } });
+  const dns = new Resolver();
+  dns.setServers([`127.0.0.1:${here.member.dns}`]);
+  for (let batch = 0; batch < 21; batch++) {
+    const names = Array.from({ length: 50 }, (_, i) => `unknown-${batch}-${i}.service.consul`);
+    await Promise.allSettled(names.map((name) => dns.resolveSrv(name)));
+  }
+  expect(await dns.resolveSrv('late.service.consul')).toMatchObject([{ port: 9 }]);
+  const metrics = await (await fetch(`http://127.0.0.1:${here.member.http}/metrics`)).text();
+  expect(metrics).toContain('rollcall_quota_used{quota="remote_services:far"} 1000');
+});

@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { SharedQuota } from '../../../src/base/shared-quota.ts';
 import type { ByteStream, Channel } from '../../../src/client/connection/channel.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { remoteBounds } from '../../../src/remote/bounds.ts';
@@ -11,23 +12,30 @@ import { ManualClock } from '../../kit/twins/manual-clock.ts';
 const { v1 } = rollcall;
 const mib = 1024 * 1024;
 const nameOf = (i: number) => ({ namespace: 'default', service: `s${i}` });
+const by = (quotaKey: string, i: number) => ({ ...nameOf(i), quotaKey });
 
 function open() {
   const clock = new ManualClock();
-  const stream = Object.assign(new EventEmitter().setMaxListeners(0), { write: () => true, cancel: () => undefined });
+  const sent: rollcall.v1.WatchRequest[] = [];
+  const write = (bytes: Buffer) => sent.push(v1.WatchRequest.decode(bytes));
+  const link = { error: null as Parameters<Parameters<Channel['call']>[2]>[0] };
+  const stream = Object.assign(new EventEmitter().setMaxListeners(0), { write, cancel: () => undefined });
   const channel: Channel = {
-    call: (_path, _request, answer) => (queueMicrotask(() => answer(null)), { cancel: () => undefined }),
+    call: (_path, _request, answer) => (queueMicrotask(() => answer(link.error)), { cancel: () => undefined }),
     stream: () => stream as unknown as ByteStream,
     close: () => undefined,
   };
-  const cluster = new RemoteCluster({ servers: ['far:1'], connect: async () => channel, clock }, () => 'own');
+  const quota = new SharedQuota(remoteBounds.servicesMax);
+  const contacts: string[] = [];
+  const host = { ownId: () => 'own', quota, onContact: (problem: string) => void contacts.push(problem) };
+  const cluster = new RemoteCluster({ servers: ['far:1'], connect: async () => channel, clock }, host);
   const pass = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= 1_000) {
       clock.advance(Math.min(left, 1_000));
       await nextTurn();
     }
   };
-  return { cluster, pass, send: (bytes: Uint8Array) => stream.emit('data', bytes) };
+  return { cluster, contacts, link, quota, sent, pass, send: (bytes: Uint8Array) => stream.emit('data', bytes) };
 }
 
 /** Of the watch that was opened as number `i`, counted from 0. */
@@ -52,6 +60,62 @@ it('follows a bounded number of services, each until nobody has asked for ten mi
   expect(cluster.report().services).toHaveLength(servicesMax);
   await pass(5_000);
   expect(cluster.report().services).toEqual([nameOf(0)]);
+});
+
+it('keeps a service longer for a caller, but not for a report', async () => {
+  const { cluster, pass, quota } = open();
+  for (const i of [0, 1]) cluster.read(by('shop', i));
+  await pass(remoteBounds.keptMs);
+  cluster.read(by('shop', 0));
+  cluster.read(nameOf(1));
+  await pass(5_000);
+  expect([cluster.report().services, quota.used]).toEqual([[nameOf(0)], 1]);
+});
+
+it('replaces services without instances at a limited rate, each once its watch has ended', async () => {
+  const { cluster, pass, send, sent } = open();
+  const { replacementsPerSecondMax: rate, servicesMax } = remoteBounds;
+  for (let i = 0; i < servicesMax; i++) cluster.read(by('dns', i));
+  await pass(1);
+  for (let i = 0; i < servicesMax; i++) send(snapshotOf(i, i === 0 ? 1 : 0));
+  sent.length = 0;
+  cluster.read(by('dns', servicesMax));
+  expect(sent).toMatchObject([{ cancel: { watchId: 2 } }]);
+  send(v1.WatchResponse.encode({ watchId: 2, kind: v1.WatchBatchKind.WATCH_BATCH_KIND_ENDED }).finish());
+  expect(sent[1]).toMatchObject({ create: nameOf(servicesMax) });
+  for (let i = 1; i < rate; i++) cluster.read(by('dns', servicesMax + i));
+  expect(() => cluster.read(by('dns', servicesMax + rate))).toThrow('the maximum');
+  expect(cluster.read(nameOf(0)).instances?.views).toHaveLength(1);
+});
+
+it('rejects or evicts the caller with the most services, but never a fallback', async () => {
+  const { cluster, pass, quota } = open();
+  const { servicesMax } = remoteBounds;
+  const notified: number[] = [];
+  cluster.pin(nameOf(0));
+  for (let i = 0; i < servicesMax; i++) cluster.listen(by('greedy', i), () => notified.push(i));
+  expect(() => cluster.read(by('greedy', servicesMax))).toThrow('the maximum');
+  cluster.read(by('shop', 1));
+  cluster.read(by('shop', servicesMax));
+  cluster.pin(nameOf(servicesMax + 1));
+  await pass(1);
+  expect(notified).toEqual([2, 3]);
+  expect([cluster.report().services.length, quota.used, quota.rejections]).toEqual([servicesMax, servicesMax, 3]);
+});
+
+it('reports a lasting loss of the cluster once, and its return', async () => {
+  const { cluster, contacts, link, pass } = open();
+  cluster.read(nameOf(0));
+  const failFor = async (ms: number): Promise<void> => {
+    link.error = new Error('cut') as typeof link.error;
+    await pass(ms);
+    link.error = null;
+    await pass(2_000);
+  };
+  await failFor(1_000);
+  expect(contacts).toEqual([]);
+  await failFor(10_000);
+  expect(contacts).toEqual([expect.stringMatching(/^far:1: .*cut/), '']);
 });
 
 it('keeps a bounded number of bytes of all services', async () => {
