@@ -283,6 +283,7 @@ class MemberRun {
       grpcObserver: new GrpcTelemetry(telemetry),
       spans: await this.#openSpans(),
       xdsObserver: this.#mesh,
+      onRemoteContact: this.#mesh.remoteContact,
       onDiskWrite: diskWriteRecorder(telemetry),
       onPriority: (isRaised) => logger.info(priorityText(isRaised)),
       consensusThread: config.consensusThread,
