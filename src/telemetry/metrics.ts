@@ -163,7 +163,7 @@ export class MemberMetrics {
   );
   readonly otherClusters = this.#counter(
     'rollcall_other_cluster_heard_total',
-    'How often this member heard, once a minute, that its cluster and the one that replaced it both run.',
+    'How often this member heard, once a minute, that two clusters run after a restore or recovery.',
   );
   readonly logBytes = this.#gauge('rollcall_log_bytes', 'Bytes of the log that is kept.');
   readonly diskFreeBytes = this.#gauge('rollcall_disk_free_bytes', 'Free bytes where the data directory is.');
