@@ -40,7 +40,7 @@ export interface CliIo {
   /** Hands every signal of `passedSignals` to the listener, and only there, until the function returned is called. */
   onSignal(listener: (signal: PassedSignal) => void): () => void;
   /** Replaces the system's time, network and randomness. */
-  readonly runtime?: Pick<ClientOptions, 'clock' | 'connect' | 'random'>;
+  readonly runtime?: Pick<ClientOptions, 'clock' | 'connect' | 'random'> | undefined;
 }
 
 export function clockOf({ io }: CliContext): Clock {

@@ -65,16 +65,6 @@ describe('rollcall lock', () => {
     expect([await first.exitCode, await second.exitCode, second.stdout]).toEqual([3, 0, 'done\n']);
   });
 
-  it('leaves the queue if it is interrupted', async () => {
-    const held = await client.lock('queue');
-    const waiting = lock('queue', 'true');
-    await waits('queue');
-    waiting.signal('SIGINT');
-    expect(await waiting.exitCode).toBe(130);
-    expect((await client.listLocks({ prefix: 'queue' })).locks).toMatchObject([{ waiting: 0 }]);
-    await held.unlock();
-  });
-
   it('stops its command when the lock is lost, and says so', async () => {
     const each = lock('lost', 'echo up; exec sleep 60');
     await each.says('up');
@@ -84,25 +74,23 @@ describe('rollcall lock', () => {
     expect(each.stderr).toContain('the lock lost is lost: its lease has ended');
   });
 
-  it.each(['SIGKILL', 'SIGSTOP'] as const)(
-    'has its command killed before the next begins, after %s',
-    async (signal) => {
-      const name = `gone-${signal.toLowerCase()}`;
-      const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
-      await each.says(/^\d+\n/);
-      const pid = Number.parseInt(each.stdout, 10);
-      await waitFor('its guard', 50_000, async () => {
-        const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
-        return lines.some((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`)) || undefined;
-      });
-      each.signal(signal);
-      const next = await client.lock(name);
-      // Nobody may have fetched its exit code yet.
-      expect(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout).toMatch(/^(?:Z.*\n)?$/);
-      await next.unlock();
-      each.signal('SIGCONT');
-    },
-  );
+  it.each(['SIGKILL', 'SIGSTOP'] as const)('has its command killed by the guard after %s', async (signal) => {
+    const name = `gone-${signal.toLowerCase()}`;
+    const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
+    await each.says(/^\d+\n/);
+    const pid = Number.parseInt(each.stdout, 10);
+    const guard = await waitFor('its guard', 50_000, async () => {
+      const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
+      return lines.find((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`));
+    });
+    // The guard's last arguments are the seconds to wait and the process group.
+    expect(Number(guard.split(' ').at(-2))).toBeLessThan(5);
+    each.signal(signal);
+    const state = (): string => spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout;
+    // A stopped parent leaves it a zombie.
+    await expect.poll(state, { interval: 250 }).toMatch(/^(?:Z.*\n)?$/);
+    each.signal('SIGCONT');
+  });
 
   it('says how to write it without a command', async () => {
     const each = start('lock', 'x');

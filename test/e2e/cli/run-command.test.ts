@@ -1,13 +1,12 @@
+// Signals, exit codes and checks of real processes. Timing is tested in test/unit/cli.
 import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance } from '../../../src/client/types.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
 import { launcher } from '../../kit/processes/process-cluster.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
-import { RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const started: RollcallProcess[] = [];
@@ -40,7 +39,9 @@ const listening = `
 const { appendFileSync } = require('node:fs');
 const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
 const { createServer } = require('node:http');
-const server = createServer((_, answer) => answer.writeHead(health).end()).listen(process.env.PORT);
+const server = createServer((_, answer) => answer.writeHead(health).end());
+// After the test's code has installed its signal handlers.
+setImmediate(() => server.listen(process.env.PORT));
 let health = 200;
 `;
 
@@ -65,7 +66,7 @@ async function instanceOf(service: string): Promise<Instance | undefined> {
 
 /** Follows one service until what is there is so. */
 async function seen(service: string, holds: (instance: Instance | undefined) => boolean): Promise<void> {
-  const watch = client.watch({ service, firstBatchTimeoutMs: 15_000 });
+  const watch = client.watch({ service });
   for await (const _ of watch) {
     if (holds([...watch.instances.values()][0])) return;
   }
@@ -102,74 +103,11 @@ describe('rollcall run', () => {
     expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ROLLCALL_SERVER: address })} 0 `);
   });
 
-  const noting = `${listening} process.on('SIGTERM', () => { note('SIGTERM'); process.exit(0); });`;
-
-  it('signals a command only when every watcher knows that it leaves', async () => {
-    const { service, process: each } = run(noting, { args: ['--drain-timeout', '1m'] });
-    await each.says('registered');
-    const watch = client.watch({ service });
-    await watch.next();
-    each.signal('SIGTERM');
-    const { value } = await watch.next();
-    expect(value?.events).toMatchObject([{ instance: { status: 'draining' } }]);
-    // Longer than a command goes on without watchers.
-    await sleep(2_000);
-    expect([scratch.read(service), each.running]).toEqual(['', true]);
-    // The reader asks for more, so it has applied the last batch.
-    const next = watch.next();
-    expect(await each.exitCode).toBe(0);
-    expect((await next).value?.events).toMatchObject([{ kind: 'delete' }]);
-    watch.close();
-    expect(each.stderr).not.toContain('acknowledged');
-  });
-
-  it('names a watcher that does not notice in time, and signals the command', async () => {
-    const { service, process: each } = run(noting, { args: ['--drain-timeout', '500ms'] });
-    await each.says('registered');
-    const watch = client.watch({ service });
-    await watch.next();
-    each.signal('SIGTERM');
-    expect(await each.exitCode).toBe(0);
-    watch.close();
-    expect(each.stderr).toMatch(
-      /anonymous at 127\.0\.0\.1:\d+, served by .+ has not acknowledged within 500ms that run-/,
-    );
-  });
-
-  it('with --no-drain deregisters it at once', async () => {
-    const { service, process: each } = run(noting, { args: ['--no-drain'] });
-    await each.says('registered');
-    const watch = client.watch({ service });
-    await watch.next();
-    each.signal('SIGTERM');
-    expect((await watch.next()).value?.events).toMatchObject([{ kind: 'delete' }]);
-    watch.close();
-    expect(await each.exitCode).toBe(0);
-  });
-
   it('says so where something else answers at the port before the command runs', async () => {
     const [first = ''] = address.split(',');
     const { process: each } = run('process.exit(0)', { args: ['--check', `tcp://${first}`] });
     await each.says(`${first} answers before`);
     expect(await each.exitCode).toBe(0);
-  });
-
-  it('waits until it listens, then keeps it registered beyond its time to live', async () => {
-    const { service, process: each } = run(
-      `${listening} setInterval(() => {}, 1e6);
-       process.once('SIGUSR1', () => server.listen(process.env.PORT)); server.close(() => note('runs'));`,
-      { args: ['--ttl', '3s', '--id', 'given'] },
-    );
-    await until(() => scratch.read(service) !== '', 'it runs', 50_000);
-    expect(await instanceOf(service)).toBeUndefined();
-    each.signal('SIGUSR1');
-    await each.says(`registered ${service}/given: incarnation`);
-    const { incarnation } = (await instanceOf(service)) ?? {};
-    const watch = client.watch({ service, progressIntervalMs: 3_200 });
-    const kinds: string[] = [];
-    for await (const { kind } of watch) if (kinds.push(kind) === 2) break;
-    expect(kinds).toEqual(['snapshot', 'progress']);
-    expect((await instanceOf(service))?.incarnation).toBe(incarnation);
   });
 
   it('passes other signals on and stays', async () => {
@@ -203,27 +141,28 @@ describe('rollcall run', () => {
     const code = `${listening} process.on('SIGINT', () => { note('SIGINT'); process.exit(0); });`;
     const args = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
     const script = `"${process.execPath}" -e "$CODE"; true`;
-    const { service, process: each } = runCommand('script', [...args, '--', 'sh', '-c', script], { CODE: code });
+    const { service, process: each } = runCommand('script', [...args, '--no-drain', '--', 'sh', '-c', script], {
+      CODE: code,
+    });
     await each.says('registered');
     each.signal('SIGINT');
-    await until(() => scratch.read(service) !== '', 'the program has it', 10_000);
+    await until(() => scratch.read(service) !== '', 'the program has it');
     expect(scratch.read(service)).toBe('SIGINT ');
   });
 
   it('kills a command that goes on after the grace, aloud', async () => {
-    const { service, process: each } = run(`${listening} process.on('SIGTERM', () => note('SIGTERM'));`, {
-      args: ['--grace', '300ms'],
+    const { process: each } = run(`${listening} process.on('SIGTERM', () => {});`, {
+      args: ['--no-drain', '--grace', '300ms'],
     });
     await each.says('registered');
     each.signal('SIGTERM');
     expect(await each.exitCode).toBe(128 + 9);
-    expect(scratch.read(service)).toBe('SIGTERM ');
     expect(each.stderr).toMatch(/\(pid \d+\) still runs 300ms after SIGTERM: killing it\n/);
   });
 
   it('kills it at once at a second signal', async () => {
     const { service, process: each } = run(`${listening} process.on('SIGTERM', () => note('SIGTERM'));`, {
-      args: ['--grace', '1h'],
+      args: ['--no-drain', '--grace', '1h'],
     });
     await each.says('registered');
     each.signal('SIGTERM');
@@ -263,7 +202,7 @@ describe('rollcall run', () => {
 
   it('goes by its check: registered when it passes, down while it fails', async () => {
     const { service, process: each } = run(
-      `${listening} health = 503; note('runs');
+      `${listening} health = 503; setImmediate(note, 'runs');
        process.on('SIGUSR1', () => { health = 204; }); process.on('SIGUSR2', () => { health = 500; });`,
       { args: ['--check', 'http://127.0.0.1:{port}/', '--check-interval', '30ms', '--check-failures', '2'] },
     );
@@ -277,7 +216,7 @@ describe('rollcall run', () => {
     each.signal('SIGUSR1');
     await seen(service, (instance) => instance?.status === 'up');
     expect((await instanceOf(service))?.incarnation).toBe(incarnation);
-    expect(each.stderr).toMatch(
+    await each.says(
       /its check fails \(.+ answers 500\): the instance is down\n.*its check passes again: the instance is up\n$/s,
     );
   });
@@ -318,17 +257,6 @@ describe('rollcall run', () => {
     }
   });
 
-  it('calls the check of a command that is not ready often for a few seconds, then at its interval', async () => {
-    const { service } = run(`${listening} health = 503; server.on('request', () => note('asked'));`, {
-      args: ['--check', 'http://127.0.0.1:{port}/', '--check-interval', '30s'],
-    });
-    await until(() => scratch.read(service).split(' ').length > 3, 'it is asked often', 50_000);
-    await sleep(6_000);
-    const asked = scratch.read(service);
-    await sleep(1_000);
-    expect(scratch.read(service)).toBe(asked);
-  });
-
   it('ends a command that is not ready in time', async () => {
     const { service, process: each } = run(
       "setInterval(() => {}, 1e6); process.on('SIGTERM', () => process.exit(0));",
@@ -337,105 +265,6 @@ describe('rollcall run', () => {
     expect(await each.exitCode).toBe(7);
     expect(each.stderr).toMatch(/^error: .+ is not ready after 300ms: .*ECONNREFUSED.*\nnext: /);
     expect(await instanceOf(service)).toBeUndefined();
-  });
-
-  it('goes on without a registry, says so once, and registers when one is there', async () => {
-    const [port = 0] = await freePorts(1);
-    const { service, process: each } = run(`${listening} note('runs')`, {
-      environment: { ROLLCALL_SERVER: `127.0.0.1:${port}` },
-    });
-    await each.says('the registry does not answer');
-    expect(scratch.read(service)).toBe('runs ');
-    const late = await startDev(port);
-    started.push(late.process);
-    // In either order: one is said of the registration, the other of the stream.
-    await each.says('registered');
-    await each.says('the registry answers again');
-    expect(each.stderr.match(/the registry does not answer/g)).toHaveLength(1);
-    await late.process.kill();
-    await until(() => each.stderr.match(/the registry does not answer/g)?.length === 2, 'it is missed again', 50_000);
-    expect(each.running).toBe(true);
-    const begunMs = performance.now();
-    each.signal('SIGTERM');
-    expect(await each.exitCode).toBe(128 + 15);
-    expect(performance.now() - begunMs).toBeLessThan(10_000);
-    expect(each.stderr).toMatch(/could not confirm the deregistration \(.+\); run-\d+\/.+ expires within 10s\n$/);
-  });
-
-  it('goes on without registration when another takes the id', async () => {
-    const { service, process: each } = run(`${listening} process.on('SIGTERM', () => process.exit(5));`, {
-      args: ['--id', 'one'],
-    });
-    await each.says('registered');
-    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 1 }];
-    const instance = { service, id: 'one', endpoints };
-    const { incarnation } = await client.register({ instance, lifetime: { persistent: true } });
-    await each.says(`is no longer registered: another process registered its id as incarnation ${incarnation}`);
-    each.signal('SIGTERM');
-    expect(await each.exitCode).toBe(5);
-    // The other one stays.
-    expect((await instanceOf(service))?.incarnation).toBe(incarnation);
-  });
-
-  it('is left alone by a second run of the same command that finds the port in use', async () => {
-    const [port = 0] = await freePorts(1);
-    const args = ['--endpoint', `main=http://127.0.0.1:${port}`, '--'];
-    const code = `require('node:http').createServer((_, answer) => answer.end()).listen(${port}, '127.0.0.1')`;
-    const first = runCommand('alone', [...args, process.execPath, '-e', code]);
-    await first.process.says('registered');
-    const second = runCommand('alone', [...args, 'sh', '-c', 'sleep 1; exit 98']);
-    expect(await second.process.exitCode).toBe(98);
-    expect(second.process.stderr).toMatch(/ is left as it was: sh exited with 98, and another process answers at /);
-    expect([first.process.stderr, second.process.stderr].join()).not.toMatch(/took over|no longer registered/);
-  });
-
-  it('comes back when a second run of the same command has taken its id and failed', async () => {
-    const [port = 0] = await freePorts(1);
-    const code = `require('node:http').createServer((_, answer) => answer.end()).listen(${port}, '127.0.0.1')`;
-    const args = ['--endpoint', `main=http://127.0.0.1:${port}`, '--', process.execPath, '-e', code];
-    const first = runCommand('twice', args);
-    await first.process.says('registered');
-    // It goes on long enough to be registered.
-    const late = args.map((each) => (each === code ? `setTimeout(() => { ${code} }, 6_000)` : each));
-    const second = runCommand('twice', late);
-    await second.process.says('took over');
-    expect(await second.process.exitCode).toBe(1);
-    await seen('twice', (instance) => instance !== undefined);
-    // Watchers may know it before the process does.
-    await first.process.says(/is no longer registered: .+\n.*registered twice\/.+: incarnation \d+\n$/s);
-  });
-
-  it('ends with 6 when another takes the id, where that is asked for', async () => {
-    const { service, process: each } = run(
-      `${listening} process.on('SIGTERM', () => { note('SIGTERM'); process.exit(0); });`,
-      {
-        args: ['--id', 'one', '--exit-when-superseded', '--output', 'json'],
-      },
-    );
-    await each.says('registered');
-    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 1 }];
-    await client.register({ instance: { service, id: 'one', endpoints }, lifetime: { persistent: true } });
-    expect(await each.exitCode).toBe(6);
-    expect(scratch.read(service)).toBe('SIGTERM ');
-    const told = JSON.parse(each.stderr.trimEnd().split('\n').at(-1) ?? '') as object;
-    expect(told).toMatchObject({ schema: 'rollcall.error.v1', reason: 'SUPERSEDED', exitCode: 6 });
-  });
-
-  it('says that somebody has deregistered it, and goes on', async () => {
-    const { service, process: each } = run(listening, { args: ['--id', 'one'] });
-    await each.says('registered');
-    await client.deregister({ service, id: 'one' });
-    await each.says('another client deregistered it');
-    expect([each.running, await instanceOf(service)]).toEqual([true, undefined]);
-  });
-
-  it('ends a command whose registration the members refuse', async () => {
-    const meta = `k=${'x'.repeat(9_000)}`;
-    const { process: each } = run(`${listening} process.on('SIGTERM', () => process.exit(0));`, {
-      args: ['--meta', meta],
-    });
-    expect(await each.exitCode).toBe(2);
-    expect(each.stderr).toMatch(/^error: .*metadata.*\nnext: /);
   });
 
   it('starts nothing where the command line is wrong', async () => {

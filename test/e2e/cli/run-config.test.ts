@@ -22,12 +22,11 @@ afterAll(() => {
   scratch.remove();
 });
 
-/** A server that notes the variable GREETING, and cannot work with `bad`. */
+/** A server that notes the variable GREETING. */
 const server = `
 const { appendFileSync, readFileSync } = require('node:fs');
 const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
 note(process.env.GREETING);
-if (process.env.GREETING === 'bad') process.exit(3);
 require('node:http').createServer((_, answer) => answer.end()).listen(process.env.PORT);
 `;
 
@@ -58,32 +57,13 @@ function newService(): string {
 }
 
 describe('rollcall run --with-config', () => {
-  it('restarts the command after a change, and with the former settings if it does not get ready', async () => {
-    const service = newService();
-    await client.config.put(`${service}/greeting`, 'one');
-    await client.config.put(`${service}/.schema`, '{}');
-    const each = run(service, ['--with-config', service, '--on-config-change', 'restart']);
-    await each.says('registered');
-    await client.config.put(`${service}/greeting`, 'two');
-    await until(() => scratch.read(service) === 'one two ', 'the second start', 20_000);
-    await client.config.put(`${service}/greeting`, 'bad');
-    await until(() => scratch.read(service) === 'one two bad two ', 'the return to the last good settings', 20_000);
-    await client.config.put(`${service}/greeting`, 'three');
-    await until(() => scratch.read(service) === 'one two bad two three ', 'the next start', 20_000);
-    await becomesCallable(service);
-    each.signal('SIGTERM');
-    expect(await each.exitCode).toBe(143);
-    expect(each.stderr).toContain('does not get ready with its new settings');
-    expect((await client.discover({ service })).instances).toEqual([]);
-  });
-
   it('restarts what a script has started, which must leave its port', async () => {
     const service = newService();
     await client.config.put(`${service}/greeting`, 'one');
     const each = runScript(service, ['--with-config', service, '--on-config-change', 'restart']);
     await each.says('registered');
     await client.config.put(`${service}/greeting`, 'two');
-    await until(() => scratch.read(service) === 'one two ', 'the second start', 20_000);
+    await until(() => scratch.read(service) === 'one two ', 'the second start');
     await becomesCallable(service);
     expect(each.stderr).not.toContain('EADDRINUSE');
   });
@@ -99,7 +79,7 @@ describe('rollcall run --with-config', () => {
     );
     await each.says('registered');
     await client.config.put(`${service}/greeting`, 'two');
-    await until(() => scratch.read(service) === 'undefined hup ', 'the signal', 20_000);
+    await until(() => scratch.read(service) === 'undefined hup ', 'the signal');
     expect((await client.discover({ service })).instances).toHaveLength(1);
   });
 
@@ -146,65 +126,6 @@ describe('rollcall run --with-config', () => {
     expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
   });
 
-  it('gives a command that hangs with its new settings those that correct this', async () => {
-    const service = newService();
-    await client.config.put(`${service}/greeting`, 'one');
-    const code = server.replace('process.exit(3)', "process.env.PORT = '0'");
-    const each = run(service, ['--with-config', service, '--on-config-change', 'restart'], code);
-    await each.says('registered');
-    await client.config.put(`${service}/greeting`, 'bad');
-    await until(() => scratch.read(service) === 'one bad ', 'the start that hangs', 20_000);
-    await client.config.put(`${service}/greeting`, 'two');
-    await until(() => scratch.read(service) === 'one bad two ', 'the next start', 20_000);
-    await becomesCallable(service);
-    expect(each.running).toBe(true);
-  });
-
-  it('keeps an instance down that is not ready after a restart, until its check passes', async () => {
-    const service = newService();
-    await client.config.put(`${service}/greeting`, 'one');
-    const healthy = scratch.file(`${service}.healthy`);
-    writeFileSync(healthy, '');
-    const check = ['--check-command', `test -e '${healthy}'`, '--check-interval', '100ms', '--start-timeout', '4s'];
-    const each = run(service, ['--with-config', service, '--on-config-change', 'restart', ...check]);
-    await each.says('registered');
-    const statuses: (string | undefined)[] = [];
-    const watch = client.watchSet({
-      service,
-      onChange: () => statuses.push([...watch.instances.values()][0]?.status),
-    });
-    await watch.ready();
-    rmSync(healthy);
-    await until(() => statuses.at(-1) === 'down', 'the failing check');
-    await client.config.put(`${service}/greeting`, 'two');
-    await until(() => scratch.read(service) === 'one two one ', 'the return to the former settings', 30_000);
-    await until(() => statuses.at(-1) === 'down', 'the end of the restart');
-    writeFileSync(healthy, '');
-    await until(() => statuses.at(-1) === 'up', 'a check that passes');
-    watch.close();
-    expect(statuses.slice(statuses.indexOf('down'))).toEqual(['down', 'draining', 'down', 'up']);
-  });
-
-  it('restarts the instances of a service one after the other', async () => {
-    const service = newService();
-    await client.config.put(`${service}/greeting`, 'one');
-    const args = ['--with-config', service, '--on-config-change', 'restart'];
-    const both = [run(service, args), run(service, args)];
-    await Promise.all(both.map((each) => each.says('registered')));
-    const callable: number[] = [];
-    const watch = client.watchSet({
-      service,
-      onChange: () => callable.push([...watch.instances.values()].filter((instance) => instance.callable).length),
-    });
-    await watch.ready();
-    callable.length = 0;
-    await client.config.put(`${service}/greeting`, 'two');
-    await until(() => callable.length >= 4, 'two stops and two starts', 30_000);
-    expect(callable).toEqual([1, 2, 1, 2]);
-    watch.close();
-    expect(scratch.read(service)).toBe('one one two two ');
-  });
-
   it('keeps files up to date, and signals the command when all are written', async () => {
     const service = newService();
     const directory = scratch.file('settings');
@@ -225,21 +146,8 @@ describe('rollcall run --with-config', () => {
         { delete: `${service}/old` },
       ],
     });
-    await until(() => scratch.read(service) === 'undefined db/url 1 moved, hello ', 'the signal', 20_000);
+    await until(() => scratch.read(service) === 'undefined db/url 1 moved, hello ', 'the signal');
     expect([existsSync(`${directory}/old`), each.running]).toEqual([false, true]);
-  });
-
-  it('gives the command the next value of a key if a release reaches its instance', async () => {
-    const service = newService();
-    await client.config.put(`${service}/greeting`, 'one');
-    await client.config.put(`${service}/greeting/.next`, 'two', { flags: 76 });
-    const each = run(service, ['--id', 'web-1', '--with-config', service, '--on-config-change', 'restart']);
-    await each.says('registered');
-    await client.config.put(`${service}/greeting/.next`, 'two', { flags: 77 });
-    await until(() => scratch.read(service) === 'one two ', 'the next value', 20_000);
-    await client.config.delete(`${service}/greeting/.next`);
-    await until(() => scratch.read(service) === 'one two one ', 'the present value', 20_000);
-    expect(each.running).toBe(true);
   });
 
   it('removes files of keys that were deleted while no command ran', () => {

@@ -47,6 +47,7 @@ export interface TestIo {
   readonly launcherPath?: string;
   readonly ask?: CliIo['ask'];
   readonly screen?: CliIo['screen'];
+  readonly runtime?: CliIo['runtime'];
 }
 
 /** The process around a command, as far as a test gives it. */
@@ -62,6 +63,7 @@ export function testIo(given: TestIo = {}): CliIo {
     environment: process.env,
     ask: given.ask,
     screen: given.screen,
+    runtime: given.runtime,
     interrupted: () => signal,
     readerGone: () => new AbortController().signal,
     outputFailure: () => Promise.resolve(undefined),

@@ -16,10 +16,16 @@ const waitMsMax = 300_000;
  */
 export class VirtualNetwork {
   readonly clock = Object.assign(new WorldClock(), { isFrozen: false, isOver: false });
-  readonly #wire = new MemoryWire({ world: this.clock, delayMs: () => latencyMs, isCut: () => false });
+  readonly #disconnected = new Set<string>();
+  readonly #wire = new MemoryWire({
+    world: this.clock,
+    delayMs: () => latencyMs,
+    isCut: (from, to) => this.#disconnected.has(from) || this.#disconnected.has(to),
+  });
   readonly #clients: RollcallClient[] = [];
   readonly #observers: (() => void)[] = [];
   #hosts = 0;
+  #lastClient = '';
   #nextStep = setImmediate(() => this.#step());
 
   /** A new address, at which nothing listens yet. */
@@ -46,7 +52,8 @@ export class VirtualNetwork {
 
   /** The options that put one client on this network. */
   runtime(): Pick<ClientOptions, 'clock' | 'connect' | 'random'> {
-    const { connect } = this.#wire.connector(`client-${++this.#hosts}`, this.clock);
+    this.#lastClient = `client-${++this.#hosts}`;
+    const { connect } = this.#wire.connector(this.#lastClient, this.clock);
     // Each client needs its own seed, since it draws request ids.
     return { clock: this.clock, connect, random: new SeededRandom(this.#hosts) };
   }
@@ -55,6 +62,11 @@ export class VirtualNetwork {
     const client = new RollcallClient({ spread: false, ...this.runtime(), ...options, servers });
     this.#clients.push(client);
     return client;
+  }
+
+  /** Drops all packets from and to the client that was created last. */
+  disconnectLastClient(): void {
+    this.#disconnected.add(this.#lastClient);
   }
 
   /** Lets virtual time pass. */

@@ -3,6 +3,7 @@ import { Presence, type PresenceListener } from '../../../src/cli/run/run-presen
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { SessionOptions } from '../../../src/client/session/session-types.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('says why no stream can be opened, not how the last one has ended', async () => {
   const session = { register: () => new Promise(() => {}), abandon: () => {} };
@@ -15,8 +16,10 @@ it('says why no stream can be opened, not how the last one has ended', async () 
   } as unknown as RollcallClient;
   const told = await new Promise<ClientError>((onAway) => {
     const listener = { onAway } as unknown as PresenceListener;
+    const clock = new ManualClock();
     const presence = new Presence({
       client,
+      clock,
       instance: { service: 'web', id: 'a', endpoints: [] },
       ttlMs: 5_000,
       listener,
@@ -24,7 +27,7 @@ it('says why no stream can be opened, not how the last one has ended', async () 
     void presence.join();
     opened[0]?.onTrouble?.(new ClientError('UNAVAILABLE', 'RIGHTS_CHANGED', 'open the stream again'));
     opened[0]?.onTrouble?.(new ClientError('UNAUTHENTICATED', 'UNAUTHENTICATED', 'the token has expired'));
-    setTimeout(() => presence.abandon(), 2_500);
+    clock.advance(2_500);
   });
   expect(told.message).toBe('the token has expired');
 });
