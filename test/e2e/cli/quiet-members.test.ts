@@ -1,10 +1,9 @@
 // Commands beside a member that is off: its machine drops what comes, without a word.
 import { afterEach, beforeEach, expect, inject, it } from 'vitest';
+import { until } from '../../kit/doubles/fake-member.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-/** Far below the two minutes for which the kernel goes on to ask. */
-const endsMsMax = 20_000;
 const [good = ''] = inject('members').split(',');
 let off: QuietPort;
 let command: RollcallProcess | undefined;
@@ -20,9 +19,10 @@ function start(...args: readonly string[]): RollcallProcess {
   return (command = new RollcallProcess([...args, '--server', `${off.address},${good}`]));
 }
 
-async function endOf({ exitCode }: RollcallProcess): Promise<number | string> {
-  const late = new Promise<string>((resolve) => setTimeout(resolve, endsMsMax, `still there after ${endsMsMax} ms`));
-  return Promise.race([exitCode, late]);
+/** The wait gives up long before the kernel's two minutes of connection attempts. */
+async function endOf(process: RollcallProcess): Promise<number | string> {
+  await until(() => !process.running, 'the command exits');
+  return process.exitCode;
 }
 
 it.each([[['services']], [['cluster', 'status']]])('%j ends once it has its answer', async (args) => {

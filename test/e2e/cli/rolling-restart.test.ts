@@ -74,7 +74,7 @@ async function keepCalling(signal: AbortSignal): Promise<Caller> {
     try {
       const [resolved] = isResolved ? (await client.resolve('web', { limit: 1 })).endpoints : [];
       const { address, port } = resolved ?? web.pick();
-      await sleep(Math.random() * thinkMsMax);
+      await sleep((caller.calls * 73) % thinkMsMax);
       await call(address, port);
     } catch (error) {
       caller.failures.push(`${isResolved ? 'resolved' : 'picked'}: ${String(error)}`);

@@ -10,6 +10,7 @@ import { grpcLimits } from '../../../src/grpc/limits.ts';
 import type { EdgeSession } from '../../kit/doubles/edge-registry.ts';
 import { detailsOf, drainedStream, Harness, type RawClient, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
 
 const { SessionRequest, SessionResponse } = rollcall.v1;
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 1 }];
@@ -124,16 +125,17 @@ describe('a Session stream', () => {
   });
 
   it('leaves the session alone where a reset comes some time behind the half-close', async () => {
+    const delay = holdTimers(300);
     harness = await Harness.start({ sessionCloseDelayMs: 300 });
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.resume();
     stream.end(framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()));
     const session = await firstSession();
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(() => delay.pendingCount === 1, 'the half-close');
     expect([session.halfClosed, session.closed]).toEqual([false, false]);
     stream.close(constants.NGHTTP2_CANCEL);
     await until(() => session.closed, 'the session is left to its time');
-    await new Promise((resolve) => setTimeout(resolve, 600));
+    delay.advance(600);
     expect(session.halfClosed).toBe(false);
     connection.destroy();
   });

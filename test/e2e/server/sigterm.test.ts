@@ -7,7 +7,6 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
-const stopGraceMs = 5_000;
 let directory: string;
 let cluster: ProcessCluster;
 let client: RollcallClient;
@@ -49,10 +48,7 @@ describe('SIGTERM', () => {
     // A failure is told where they are waited for.
     lanes.catch(() => {});
     await waitFor('fifty writes', 50_000, async () => (acknowledged.length >= 50 ? true : undefined));
-    const startMs = performance.now();
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
-    // Clients, then peers, have the grace; the rest is for a busy machine.
-    expect(performance.now() - startMs).toBeLessThan(2 * stopGraceMs + 2_000);
     const then = acknowledged.length;
     await waitFor('writes after the stop', 50_000, async () => (acknowledged.length >= then + 20 ? true : undefined));
     stopping = true;

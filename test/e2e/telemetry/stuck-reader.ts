@@ -9,11 +9,10 @@ const filler = 'x'.repeat(1_000);
 const lines = 20_000;
 const graceMs = Number(process.argv[2]);
 for (let i = 0; i < lines; i++) log.logger.info({ i, filler }, 'a line');
-const startedMs = clock.monotonicMs();
+// Never fires if a write blocks the event loop.
 clock.setTimer(50, () => {
-  const lateMs = clock.monotonicMs() - startedMs - 50;
   void log.close(graceMs).then(() => {
-    writeSync(1, JSON.stringify({ lateMs, dropped: log.droppedLines() }));
+    writeSync(1, JSON.stringify({ dropped: log.droppedLines() }));
     process.exit(0);
   });
 });

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { healthOf } from '../../../src/cli/cluster/cluster-health.ts';
 import type { Answer } from '../../../src/cli/cluster/cluster-status.ts';
 import { viewOf } from '../../../src/cli/cluster/cluster-status.ts';
@@ -7,7 +7,9 @@ import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { fromStatus } from '../../../src/client/convert.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Captured, cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
+import { runCli } from '../../../src/cli/program.ts';
 
 type Status = rollcall.v1.StatusResponse.$Properties;
 type Peer = rollcall.v1.MemberStatus.$Properties;
@@ -133,12 +135,13 @@ describe('rollcall status', () => {
   });
 
   /** A member that leads; the others are b at `address`, and c, which answers. */
-  async function startCluster(address: string, isHeard: boolean): Promise<string> {
+  async function startCluster(address: string, isHeard: boolean, net?: VirtualNetwork): Promise<string> {
     const others: Peer[] = [];
     const of = { ...usual, term: 3, services: 1, instances: 30, members: others };
     for (const memberId of ['a', 'c']) {
       const role = memberId === 'a' ? MEMBER_ROLE_LEADER : MEMBER_ROLE_FOLLOWER;
-      const started = await FakeMember.start({ unary: () => v1.StatusResponse.encode({ ...of, memberId, role }) });
+      const behaviour = { unary: () => v1.StatusResponse.encode({ ...of, memberId, role }) };
+      const started = net?.member(behaviour) ?? (await FakeMember.start(behaviour));
       members.push(started);
       others.push(peer(memberId, { clientAddress: started.address }));
     }
@@ -157,13 +160,14 @@ describe('rollcall status', () => {
   });
 
   it('waits for a member that hangs for a second, and ends with 1', async () => {
-    const hanging = await FakeMember.start({ unary: () => 'hang' });
-    members.push(hanging);
-    const address = await startCluster(hanging.address, false);
-    const startMs = performance.now();
-    const { exitCode, stdout } = await cli('status', '--server', address);
+    const net = new VirtualNetwork();
+    onTestFinished(() => net.stop());
+    const address = await startCluster(net.member({ unary: () => 'hang' }).address, false, net);
+    const output = new Captured();
+    const exitCode = await runCli(['status', '--server', address], testIo({ stdout: output, runtime: net.runtime() }));
+    const stdout = output.text;
     // Well below the 3 s that a call may take.
-    expect(performance.now() - startMs).toBeLessThan(2_500);
+    expect(net.clock.monotonicMs()).toBeLessThan(2_500);
     expect(exitCode).toBe(exitCodes.other);
     expect(stdout).toMatch(/^The cluster serves, with 1 problem: a leads, 2 of 3 members answer\n/);
     expect(stdout).toMatch(/\nmember b does not answer: .+\n {2}next: start it again; .+\n$/);

@@ -8,6 +8,8 @@ import { fromStatus } from '../../../src/client/convert.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
 import { Captured, cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
 
 type Status = rollcall.v1.StatusResponse.$Properties;
 
@@ -152,14 +154,14 @@ describe('top', () => {
   }
 
   it('prints once where nobody looks on, with rates', async () => {
+    vi.spyOn(performance, 'now').mockImplementation(() => 100 * answers);
     const { exitCode, stdout } = await cli('top', '--interval', '100ms');
     expect([exitCode, answers]).toEqual([exitCodes.ok, 2]);
     const [head, figures, more, empty, header, row, ...rest] = stdout.split('\n');
     expect([head, empty, rest]).toEqual(['leader a in term 3; 1 of 1 members answer', '', ['']]);
     const [, perSecond] = /^writes\/s (\d+) {2}revision \d+ {2}instances 42 /.exec(figures ?? '') ?? [];
-    // 1,000 in 100 ms or a little longer.
-    expect(Number(perSecond)).toBeGreaterThan(500);
-    expect(Number(perSecond)).toBeLessThanOrEqual(10_000);
+    // 1,000 in 100 ms.
+    expect(perSecond).toBe('10000');
     expect(more).toBe('sessions 0  leases 0  watches 0  session streams 0');
     expect([header?.split(/ {2,}/)[2], row?.split(/ {2,}/).slice(0, 4)]).toEqual([
       'APPLIED/S',
@@ -189,13 +191,14 @@ describe('top', () => {
   });
 
   it('ends at SIGTERM, also while a member hangs', async () => {
+    const timeout = holdTimers(clientLimits.attemptTimeoutMs);
     const hanging = await FakeMember.start({ unary: () => 'hang' });
     try {
       const run = onScreen(80, 24, '--server', hanging.address);
       await until(() => hanging.seen.length > 0, 'it is asked');
-      const startMs = performance.now();
+      expect(timeout.pendingCount).toBe(1);
       run.interrupt();
-      expect([await run.exitCode, performance.now() - startMs < 1_500]).toEqual([exitCodes.ok, true]);
+      expect(await run.exitCode).toBe(exitCodes.ok);
     } finally {
       hanging.kill();
     }

@@ -16,7 +16,7 @@ async function setUp(...behaviours: readonly ((stream: Stream) => void)[]): Prom
   const started = await Promise.all(behaviours.map((backup) => FakeMember.start({ backup })));
   members.push(...started);
   const servers = started.map(({ address }) => address);
-  const client = new RollcallClient({ servers, spread: false, callTimeoutMs: 2_000 });
+  const client = new RollcallClient({ servers, spread: false, callTimeoutMs: 60_000 });
   clients.push(client);
   return client;
 }
@@ -59,7 +59,7 @@ it('reads all parts, also those that come after the status', async () => {
 });
 
 it('asks the next member if one is busy or does not serve, and says so if all are', async () => {
-  const busy = { reason: 'OVERLOADED', retryAfterMs: 10_000 } as const;
+  const busy = { reason: 'OVERLOADED', retryAfterMs: 600_000 } as const;
   const client = await setUp(refuse(busy), refuse({ reason: 'NOT_SERVING', retryAfterMs: 50 }), serve(part('a')));
   expect(await read(client.cluster.backup())).toEqual({ texts: ['0 a'], error: undefined });
   const without = await setUp(refuse(busy), refuse(busy));

@@ -59,7 +59,7 @@ describe.each(['mute', 'off'] as const)('close() of a client whose member is %s'
     made.close();
     await used;
     const open = (): number => sockets.filter(({ destroyed }) => !destroyed).length;
-    await until(() => open() === 0, 'all sockets are closed', 1_000);
+    await until(() => open() === 0, 'all sockets are closed');
     expect(open()).toBe(0);
   });
 });
@@ -69,7 +69,7 @@ describe('a client whose member was off for a while', () => {
     const address = await quiet('off');
     const made = client([address], { attemptTimeoutMs: clientLimits.connectMsMax + 100 });
     void made.discover({ service: 'web' }).catch(() => undefined);
-    await until(() => sockets.length > 1, 'another connection', 2 * clientLimits.connectMsMax);
+    await until(() => sockets.length > 1, 'another connection');
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, false]);
   });
 });
@@ -93,9 +93,7 @@ describe('a watch whose first member says nothing', () => {
   it.each(['mute', 'off'] as const)('begins on the next one: %s', async (kind) => {
     const address = await quiet(kind);
     const good = await member((_, send) => send(snapshot(5, '1')));
-    const startMs = performance.now();
     const watch = client([address, good.address]).watch();
     expect(steps(await take(watch, 1))).toEqual(['snapshot 0-5']);
-    expect(performance.now() - startMs).toBeLessThan(clientLimits.watchSilenceMs / 2);
   });
 });

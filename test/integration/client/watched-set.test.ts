@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { applyBatch } from '../../../src/client/watch/batch-queue.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -7,7 +7,8 @@ import type { Instance, SetChange, WatchBatch, WatchedSetOptions, WatchEvent } f
 import type { WatchedSet } from '../../../src/client/watch/watched-set.ts';
 import { applyToSet } from '../../../src/client/watch/watched-set.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
 const K = v1.WatchBatchKind;
 const E = v1.WatchEventKind;
@@ -123,8 +124,9 @@ describe('a watched set', () => {
     send({ kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'HISTORY_CHANGED', errorMessage: 'gone' });
     await until(() => failures.length > 0, 'the failure');
     expect([failures, set.instances.size]).toEqual([['HISTORY_CHANGED'], 1]);
-    const dead = new RollcallClient({ servers: await deadAddress() });
-    clients.push(dead);
+    const net = new VirtualNetwork();
+    onTestFinished(() => net.stop());
+    const dead = net.client([net.newAddress()]);
     const never = dead.watchSet();
     const late = dead.watchSet({ firstBatchTimeoutMs: 1_000 });
     never.close();

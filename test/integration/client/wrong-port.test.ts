@@ -85,13 +85,11 @@ describe.each([
   ['of that kind on an earlier version', earlierPeerPort, /this is not the client port of a member.*listen\.client/],
   ['for HTTP', httpPort, /this is not a gRPC port.*listen\.client/],
 ])('a port %s', (_, start, explanation) => {
-  it('is explained at once', async () => {
+  it('is explained without waiting for a timeout', async () => {
     const address = await start();
-    const startMs = performance.now();
-    const error: unknown = await client(address)
+    const error: unknown = await clientWith({ servers: address, callTimeoutMs: 600_000, attemptTimeoutMs: 600_000 })
       .listServices()
       .catch((thrown: unknown) => thrown);
-    expect(performance.now() - startMs).toBeLessThan(2_000);
     expect(error).toBeInstanceOf(ClientError);
     expect((error as ClientError).message).toMatch(explanation);
     expect((error as ClientError).message).toContain(address);

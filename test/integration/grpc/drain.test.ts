@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/grpc/client-wire.ts';
 import { detailsOf, drainedStream, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
@@ -12,6 +13,18 @@ afterEach(() => {
   for (const close of clients) close();
   clients.length = 0;
 });
+
+/** Stops the server's clock. The returned function advances it, and waits until the server has read it. */
+function freezeTime(): (ms: number) => Promise<void> {
+  let nowMs = Math.ceil(new SystemClock().monotonicMs());
+  const now = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockImplementation(() => nowMs);
+  onTestFinished(() => now.mockRestore());
+  return async (ms) => {
+    nowMs += ms;
+    now.mockClear();
+    await until(() => now.mock.calls.length > 0, 'the server reads its clock');
+  };
+}
 
 /** The session is answered as the member answers it that has begun it. */
 function opened(n: number): void {
@@ -39,7 +52,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     keepAlive.write(Buffer.from(v1.KeepAliveRequest.encode({ leaseIds: [1] }).finish()));
     await until(() => harness.registry.renewBatches.length === 1, 'the renewal is there');
 
-    const drained = harness.server.drain(10_000);
+    const drained = harness.server.drain(3_600_000);
     const watchEnd = await watched;
     expect(watchEnd.error?.code).toBe(status.UNAVAILABLE);
     if (watchEnd.error !== undefined) {
@@ -64,7 +77,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     harness.registry.before = () => new Promise((resolve) => (release = resolve));
     const call = harness.client().registry('Register', registerBytes('slow'));
     await until(() => harness.registry.callers.length === 1, 'the call is there');
-    const drained = harness.server.drain(10_000);
+    const drained = harness.server.drain(3_600_000);
     await new Promise((resolve) => setTimeout(resolve, 500));
     release();
     expect(v1.RegisterResponse.decode(await call).leaseId).toBe(7_000);
@@ -81,14 +94,17 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await until(() => harness.registry.sessions.length === 2, 'both sessions are there');
     // One is open by now, the other while the member stops.
     opened(0);
-    const started = Date.now();
-    const drained = harness.server.drain(10_000);
+    const advance = freezeTime();
+    const drained = harness.server.drain(3_600_000);
     opened(1);
     streams[0].write(Buffer.from(v1.SessionRequest.encode({ ping: { pingId: 5 } }).finish()));
     await until(() => harness.registry.sessions[0]?.received.length === 1, 'it is still served');
     streams[0].write(Buffer.from(v1.SessionRequest.encode({ leave: {} }).finish()));
+    await ends[0];
+    await advance(399);
+    expect(harness.registry.sessions[1]?.closed).toBe(false);
+    await advance(1);
     const [left, stayed] = await Promise.all(ends);
-    expect(Date.now() - started).toBeGreaterThanOrEqual(395);
     for (const end of [left, stayed]) {
       const kinds = end?.messages.map((bytes) => Object.keys(v1.SessionResponse.decode(bytes))[0]);
       expect(kinds).toEqual(['opened', 'going']);
@@ -108,19 +124,19 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await until(() => harness.registry.watches[0]?.open.size === 1, 'the watch is open');
     harness.registry.watches[0]?.send({ watchId: 1, errorMessage: 'x'.repeat(500_000) });
     await until(() => harness.registry.callers.length === 1, 'the call is there');
-    const started = Date.now();
-    await harness.server.drain(200);
-    expect(Date.now() - started).toBeGreaterThanOrEqual(195);
-    expect(Date.now() - started).toBeLessThan(3_000);
+    const advance = freezeTime();
+    const drained = harness.server.drain(3_600_000);
+    await advance(3_599_999);
+    expect(harness.server.connections).toBe(2);
+    await advance(1);
+    await drained;
     expect([status.UNAVAILABLE, status.CANCELLED]).toContain((await stuck).code);
     await until(() => harness.server.connections === 0, 'no connection is left');
   });
 
   it('ends at once where nobody is connected', async () => {
     harness = await Harness.start({}, 0, wire);
-    const started = Date.now();
-    await harness.server.drain(60_000);
-    expect(Date.now() - started).toBeLessThan(2_000);
+    await harness.server.drain(3_600_000);
     expect((await failureOf(harness.client().registry('Register', registerBytes('x')))).code).toBe(status.UNAVAILABLE);
   });
 });

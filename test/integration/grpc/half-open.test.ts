@@ -6,6 +6,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { headerList, hello, rawFrame } from '../../../scripts/fuzz/raw-frames.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/grpc/client-wire.ts';
+import { serverOptions } from '../../../src/grpc/grpc-js-wire.ts';
+import { grpcLimits } from '../../../src/grpc/limits.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
 import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, framesIn } from '../../kit/support/grpc/raw-http2.ts';
 
@@ -78,21 +81,27 @@ async function streamsOpen(): Promise<void> {
 }
 
 describe.each(wireNames)('a client that answers no ping, with the wire %s', (wire) => {
-  it('loses its connection, and its streams and watches are let go, within both times', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: keepaliveMs }, 0, wire);
+  it('loses its connection, and its streams and watches are let go', async () => {
+    const limits = { ...grpcLimits, keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 321 };
+    const timeout = holdTimers(321);
+    harness = await Harness.start(limits, 0, wire);
     const peer = openStreams(false);
     await streamsOpen();
-    const startMs = Date.now();
+    if (wire === 'grpc-js') {
+      // It has timers of its own.
+      expect(serverOptions(limits)['grpc.keepalive_timeout_ms']).toBe(321);
+    } else {
+      await until(() => timeout.pendingCount === 1, 'the ping');
+      timeout.advance(321);
+    }
     await until(() => peer.closed, 'the connection is cut');
-    // Twice both times: the machine may be busy.
-    expect(Date.now() - startMs).toBeLessThan(4 * keepaliveMs + 2_000);
     await until(() => harness.observer.connections === 0, 'the connection is not counted any more');
     expect(harness.observer.streams).toMatchObject({ Watch: 0, KeepAlive: 0 });
     expect(harness.registry.watches[0]?.closed).toBe(true);
   });
 
   it('is told from one that is only quiet', async () => {
-    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 2_000 }, 0, wire);
+    harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 3_600_000 }, 0, wire);
     const peer = openStreams(true);
     await streamsOpen();
     const pings = (): number => framesIn(peer.received).filter(({ type }) => type === types.ping).length;

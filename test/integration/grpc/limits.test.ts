@@ -9,6 +9,7 @@ import { serverOptions } from '../../../src/grpc/grpc-js-wire.ts';
 import { grpcLimits } from '../../../src/grpc/limits.ts';
 import { detailsOf, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 import { clientHello, frame, framesIn, headerBlock } from '../../kit/support/grpc/raw-http2.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
 
 let harness: Harness;
 const sockets: Socket[] = [];
@@ -157,28 +158,29 @@ describe.each(wireNames)('streams, with the wire %s', (wire) => {
 
 describe.each(wireNames)('connections, with the wire %s', (wire) => {
   it('drops those that stay silent, and those that stop within the preface', async () => {
+    const timeout = holdTimers(150);
     harness = await Harness.start({ firstFrameTimeoutMs: 150, connectionsPerAddressMax: 2_100 }, 0, wire);
     const silent = await Promise.all(Array.from({ length: 300 }, () => rawSocket()));
     const partial = await rawSocket();
     partial.socket.write(clientHello.subarray(0, 28));
+    await until(() => timeout.pendingCount === 301, 'all are accepted');
+    timeout.advance(150);
     await until(() => silent.every(({ closed }) => closed) && partial.closed, 'all are dropped');
-    // On a busy machine the first may be dropped before the last is accepted.
-    await until(() => harness.observer.refusals.length === 301, 'all were accepted first');
     await until(() => harness.server.connections === 0, 'none is counted any more');
     expect(harness.observer.refusals).toEqual(Array.from({ length: 301 }, () => 'silent'));
     await stillServes();
   });
 
   it('keeps a connection that has spoken in time', async () => {
-    harness = await Harness.start({ firstFrameTimeoutMs: 100 }, 0, wire);
+    const timeout = holdTimers(123);
+    harness = await Harness.start({ firstFrameTimeoutMs: 123 }, 0, wire);
     const peer = await rawSocket();
     for (const byte of clientHello) {
       peer.socket.write(Buffer.from([byte]));
       await new Promise((resolve) => setImmediate(resolve));
     }
     await until(() => framesIn(peer.received).some(({ type }) => type === 4), "the server's settings");
-    const spoken = Date.now();
-    await until(() => Date.now() > spoken + 200, 'the timeout has passed');
+    timeout.advance(123);
     expect(peer.closed).toBe(false);
     peer.socket.write(frame('ping', 0, 0, Buffer.from('12345678')));
     const isPong = (one: { type: number; payload: Buffer }): boolean =>

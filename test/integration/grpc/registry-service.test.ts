@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
@@ -7,6 +8,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import type { RawClient } from '../../kit/doubles/grpc-harness.ts';
 import { detailsOf, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
+import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 
 const v1 = rollcall.v1;
 let harness: Harness;
@@ -274,11 +276,13 @@ describe('deadlines and cancellation', () => {
   it('answer DEADLINE_EXCEEDED while the registry still works, and record it so', async () => {
     let release: () => void = () => undefined;
     harness.registry.before = () => new Promise((resolve) => (release = resolve));
-    const deadline = Date.now() + 60;
-    const call = client.unary('/rollcall.v1.Registry/Register', registerBytes('late'), { deadline });
-    expect((await failureOf(call)).code).toBe(status.DEADLINE_EXCEEDED);
-    // The server counts from the arrival of the call, and so a little later than the client.
-    await until(() => Date.now() > deadline + 60, 'the deadline at the server');
+    // Only the server times this call, so it cannot expire before it is sent.
+    const raw = openRaw(harness.port, 'Register', { 'grpc-timeout': '60m' });
+    const [headers] = await once(raw.stream.end(framed(registerBytes('late'))), 'response');
+    expect(headers).toMatchObject({ 'grpc-status': `${status.DEADLINE_EXCEEDED}` });
+    raw.session.destroy();
+    const expiredMs = Date.now();
+    await until(() => Date.now() > expiredMs + 1, 'the rounded wall clock has passed the deadline too');
     release();
     await until(() => harness.observer.calls.length === 1, 'the call is recorded');
     expect(harness.observer.calls[0]).toMatchObject({ method: 'Register', outcome: 'DEADLINE_EXCEEDED' });

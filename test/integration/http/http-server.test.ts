@@ -211,12 +211,17 @@ describe('the HTTP port', () => {
     expect(errors).toEqual([]);
   });
 
-  it('cuts slow headers, refuses long ones and too many connections', async () => {
-    await start({ headersTimeoutMs: 100, requestTimeoutMs: 100, connectionsMax: 3 });
+  it('closes a connection whose headers are slow', async () => {
+    await start({ headersTimeoutMs: 100, requestTimeoutMs: 100 });
     const slow = await rawSocket();
     slow.socket.write('GET /livez HTTP/1.1\r\nHost: a\r\nX-A: ');
     await until(() => slow.closed, 'the slow one is cut');
     expect(slow.received).toMatch(/^HTTP\/1\.1 408 |^$/);
+    expect(errors).toEqual([]);
+  });
+
+  it('rejects long headers and too many connections', async () => {
+    await start({ connectionsMax: 3 });
     const long = await rawSocket();
     long.socket.write(`GET /livez HTTP/1.1\r\nHost: a\r\nX-A: ${'x'.repeat(10_000)}\r\n\r\n`);
     await until(() => long.closed, 'the long one is refused');
@@ -227,7 +232,7 @@ describe('the HTTP port', () => {
     const held = await Promise.all([rawSocket(), rawSocket(), rawSocket()]);
     const fourth = await rawSocket();
     await until(() => fourth.closed, 'the fourth is refused');
-    for (const { socket } of held) socket.destroy();
+    for (const { socket } of held) socket.end();
     await until(() => held.every(({ closed }) => closed), 'all are gone');
     expect((await ask('/livez')).status).toBe(200);
     expect(errors).toEqual([]);
@@ -253,14 +258,12 @@ describe('the HTTP port', () => {
     text = async () => 'rollcall_up 1\n';
   });
 
-  it('stops within the grace', async () => {
-    await start();
+  it('closes a stuck request after the grace period', async () => {
+    await start({ socketTimeoutMs: 3_600_000, requestTimeoutMs: 3_600_000 });
     text = () => new Promise(() => undefined);
     const stuck = ask('/metrics').catch((error: unknown) => error);
     await until(() => scrapes === 1, 'the scrape has begun');
-    const started = Date.now();
     await server.stop(100);
-    expect(Date.now() - started).toBeLessThan(2_000);
     expect(await stuck).toBeInstanceOf(Error);
     text = async () => 'rollcall_up 1\n';
     await start();

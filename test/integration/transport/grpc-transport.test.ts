@@ -1,5 +1,5 @@
 // What only the gRPC twin has: sockets, hostile bytes, half-open connections, open handles.
-import { randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, createServer, type Socket } from 'node:net';
 import { Client, type ClientDuplexStream, credentials, type Metadata, type StatusObject, status } from '@grpc/grpc-js';
@@ -14,6 +14,9 @@ import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/suppor
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
 import { grpcTwin, type TransportTwin } from '../../kit/support/transport/twins.ts';
+
+/** Random-looking bytes, the same in every run. */
+const noise = createHash('shake128', { outputLength: 50_000 }).digest();
 
 let twin: TransportTwin = grpcTwin();
 let members: Member[] = [];
@@ -204,10 +207,10 @@ describe('the peer port', () => {
   const hostile: readonly (readonly [string, () => Buffer])[] = [
     ['nothing', () => Buffer.alloc(0)],
     ['HTTP/1', () => Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
-    ['random bytes', () => randomBytes(50_000)],
+    ['random bytes', () => noise],
     ['half a preface', () => preface.subarray(0, 10)],
     ['a preface alone', () => preface],
-    ['a preface and random bytes', () => Buffer.concat([preface, settings, randomBytes(50_000)])],
+    ['a preface and random bytes', () => Buffer.concat([preface, settings, noise])],
     ['a frame of 16 MiB announced', () => Buffer.concat([preface, settings, Buffer.from('ffffff000100000001', 'hex')])],
     ['headers without end', () => Buffer.concat([preface, settings, Buffer.from('000005010000000001', 'hex')])],
     ['data for no stream', () => Buffer.concat([preface, settings, Buffer.from('000001000000000003ff', 'hex')])],
