@@ -16,7 +16,7 @@ export interface RemoteWatchParts {
   readonly isWritable: () => boolean;
   readonly sender: () => { readonly member: string; readonly clusterId: string };
   /** The watch is over; its last batch is still to be sent. */
-  readonly onEnded: (watchId: Uint64, error?: RollcallError) => void;
+  readonly onEnded: (watchId: Uint64, error?: unknown) => void;
 }
 
 interface RemoteWatch {
@@ -105,7 +105,6 @@ export class RemoteWatches {
       });
       if (progressIntervalMs > 0) later(Math.min(progressIntervalMs, 3_600_000), progressIntervalMs);
     } catch (error) {
-      if (!(error instanceof RollcallError)) throw error;
       this.remove(watchId);
       onEnded(watchId, error);
     }
@@ -145,6 +144,7 @@ export function assertKnown({ cluster, instances, problem }: Elsewhere): void {
 
 function segmentsOf(sources: readonly Elsewhere[], { matcher }: WatchCreateRequest, atLeast: number): Uint8Array[] {
   const segments: Uint8Array[] = [];
+  writer.reset();
   for (const [rank, { cluster, gateway, instances, isStale }] of sources.entries()) {
     const own = new WireWriter().beginMessage(5).string(1, cluster).bool(2, isStale).string(3, gateway);
     const mark = own.uint(4, atLeast).uint(5, rank).endMessage().finish();

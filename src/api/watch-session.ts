@@ -30,6 +30,7 @@ export interface WatchSessionOptions {
 /** The watches of one client stream. Each waits until the state is fresh enough, then opens in the hub. */
 export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
   readonly #replica: Replica;
+  readonly #hub: WatchHub;
   readonly #rooms: WatchRooms;
   readonly #caller: Caller;
   readonly #access: Access | undefined;
@@ -47,6 +48,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
     this.#elsewhere = elsewhere;
     this.#sink = sink;
     this.#replica = replica;
+    this.#hub = hub;
     this.#rooms = rooms;
     this.#caller = caller;
     this.#access = access;
@@ -179,7 +181,8 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
         sink: this,
         isWritable: () => this.#isWritable,
         sender: () => ({ member: replica.memberId, clusterId: replica.clusterId }),
-        onEnded: (watchId, error) => this.#stream.fail(watchId, error),
+        onEnded: (watchId, error) =>
+          error === undefined ? this.#stream.fail(watchId) : this.#failWith(watchId, error),
       });
       this.#remote.create({ ...request, quotaKey: quotaKeyOf(this.#caller) });
     } catch (error) {
@@ -194,8 +197,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
   }
 
   #failWith(watchId: Uint64, error: unknown): void {
-    if (!(error instanceof RollcallError)) throw error;
-    this.#stream.fail(watchId, error);
+    this.#stream.fail(watchId, error instanceof RollcallError ? error : this.#hub.failed(error));
   }
 
   /** A resumed watch needs no barrier: it never shows anything older than its resume point. */

@@ -102,7 +102,7 @@ export class WatchHub {
         this.#later.add(stream);
         this.#work.wake();
       },
-      failed: (error) => this.#failed(error),
+      failed: (error) => this.failed(error),
       stopReason: () => this.#stopReason,
     };
   }
@@ -132,7 +132,7 @@ export class WatchHub {
       try {
         this.#deliver(group, group.takePending());
       } catch (error) {
-        const failure = this.#failed(error);
+        const failure = this.failed(error);
         for (const watch of group.live) watch.owner.fail(watch.id, failure);
       }
     }
@@ -208,6 +208,14 @@ export class WatchHub {
     }
   }
 
+  /** Reports a bug that has failed a watch. Returns the error for its client. */
+  failed(error: unknown): RollcallError {
+    const { onError } = this.#options;
+    if (onError === undefined) throw error;
+    onError(error);
+    return internalError();
+  }
+
   #endAll(reason: string): void {
     const error = new RollcallError('NOT_SERVING', reason, { retryAfterMs: 1_000 });
     for (const stream of this.#streams) stream.failAll(error);
@@ -280,7 +288,7 @@ export class WatchHub {
     try {
       this.#cache.work();
     } catch (error) {
-      const failure = this.#failed(error);
+      const failure = this.failed(error);
       for (const { members } of this.#index.all()) {
         for (const watch of members) if (watch.catchUp?.complete === false) watch.owner.fail(watch.id, failure);
       }
@@ -292,16 +300,9 @@ export class WatchHub {
     try {
       return watch.owner.mark(watch);
     } catch (error) {
-      watch.owner.fail(watch.id, this.#failed(error));
+      watch.owner.fail(watch.id, this.failed(error));
       return false;
     }
-  }
-
-  #failed(error: unknown): RollcallError {
-    const { onError } = this.#options;
-    if (onError === undefined) throw error;
-    onError(error);
-    return internalError();
   }
 
   #header(linearizable: boolean): BatchHeader {

@@ -1,4 +1,6 @@
 import { expect, it, vi } from 'vitest';
+import { type RemoteWatchParts, RemoteWatches } from '../../../src/api/remote-watches.ts';
+import type { WatchCreateRequest } from '../../../src/api/types.ts';
 import { matchAll } from '../../../src/filter/compile-filter.ts';
 import { WatchHub } from '../../../src/watch/watch-hub.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
@@ -32,4 +34,14 @@ it.each(['snapshot', 'delta', 'progress'])('a %s that cannot be encoded ends onl
   ageMs = 0;
   stream.create({ ...spec, watchId: 2 });
   expect(sink.responses().at(-1)).toMatchObject({ watchId: 2, errorReason: '' });
+});
+
+it('a batch from another cluster that cannot be encoded ends only its watch', () => {
+  const onEnded = vi.fn();
+  const clusters = { sources: () => [{ cluster: 'eu', gateway: '', instances: { views: [] }, ageMs: NaN }] };
+  const parts = { clusters, isWritable: () => true, sender: () => ({ member: 'a', clusterId: 'c' }), onEnded };
+  const watches = new RemoteWatches(parts as unknown as RemoteWatchParts);
+  watches.create({ watchId: 1, resumeRevision: 0, cluster: 'eu' } as WatchCreateRequest);
+  expect(onEnded.mock.calls).toMatchObject([[1, { message: 'age of NaN ms' }]]);
+  expect(watches.size).toBe(0);
 });
