@@ -95,13 +95,8 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   quotas.add('calls', admission);
   const access = accessOf(options);
   const sessions = new SessionHub({ replica, access, clock, random, onFatal, quotas });
-  const callers = new LocalCallers({
-    state: () => replica.state,
-    clock,
-    access,
-    quotas,
-    sessions: () => sessions.holders(),
-  });
+  const state = (): MemberReplica['state'] => replica.state;
+  const callers = new LocalCallers({ state, clock, access, quotas, sessions: () => sessions.holders() });
   callers.addFollowers(() => hub.followers());
   const { watchesPerConnectionMax } = limits;
   const view = new ServiceView({ replica, access });

@@ -23,13 +23,10 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
     case 'compacted':
       return metrics.compactions.inc();
     case 'snapshot-sent':
-      return metrics.snapshots.inc({ event: 'sent' });
     case 'snapshot-failed':
-      return metrics.snapshots.inc({ event: 'failed' });
     case 'snapshot-receiving':
-      return metrics.snapshots.inc({ event: 'receiving' });
     case 'snapshot-installed':
-      return metrics.snapshots.inc({ event: 'installed' });
+      return metrics.snapshots.inc({ event: event.kind.replace('snapshot-', '') });
     case 'hashes-compared':
       return metrics.hashComparisons.inc();
     case 'fenced':

@@ -13,7 +13,7 @@ import { GrpcCalls } from '../../kit/processes/grpc-calls.ts';
 describe.each(wireNames)('responses over the wire %s', (wire) => {
   async function serve() {
     const quotas = new SmallQuotas(1_000_000);
-    const onError = vi.fn();
+    const onError = vi.fn<(...values: unknown[]) => void>();
     const method = {
       name: 'test.Sizes/Get',
       parse: (bytes: Uint8Array) => Number(String(bytes)),

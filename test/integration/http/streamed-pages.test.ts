@@ -7,7 +7,7 @@ import { textType } from '../../../src/http/routes.ts';
 
 /** Serves a body that fails after so many pieces. */
 async function serve(pieces: number, socketTimeoutMs = 600_000) {
-  const [onClosed, onEnded, onError] = [vi.fn(), vi.fn(), vi.fn()];
+  const [onClosed, onEnded, onError] = [vi.fn<() => void>(), vi.fn<() => void>(), vi.fn<() => void>()];
   async function* body(): AsyncGenerator<string> {
     try {
       for (let i = 0; i < pieces; i++) yield 'x'.repeat(100_000);

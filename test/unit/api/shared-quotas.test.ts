@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { Admission } from '../../../src/api/admission.ts';
 import { watchedKeys } from '../../../src/api/config-watch.ts';
 import { LocalCallers } from '../../../src/api/local-callers.ts';
@@ -33,12 +33,16 @@ it('an address that uses all calls leaves the others their share', async () => {
 });
 
 it('a session stream of a small user replaces one of the largest', () => {
-  const hub = new SessionHub({ ...setUp(), random: new SeededRandom(1), onFatal: vi.fn() });
+  const hub = new SessionHub({ ...setUp(), random: new SeededRandom(1), onFatal: () => undefined });
   const message = parseSession(rollcall.v1.SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish());
   const ended: unknown[] = [];
   const open = (caller: Caller): unknown =>
     message.kind === 'open' &&
-    hub.open(message.request, { send: vi.fn(), end: (error) => void ended.push([caller, error?.reason]) }, caller);
+    hub.open(
+      message.request,
+      { send: () => undefined, end: (error) => void ended.push([caller, error?.reason]) },
+      caller,
+    );
   for (const caller of [large, large, small]) open(caller);
   expect(() => open(large)).toThrow('the maximum');
   expect(ended).toEqual([[large, 'OVERLOADED']]);

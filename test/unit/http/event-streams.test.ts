@@ -33,16 +33,16 @@ it('an EventSource without the right to a stream gives up', async () => {
 });
 
 it('a stream ends with an event if a smaller user needs its place, or if its source fails', async () => {
-  const onError = vi.fn();
+  const onError = vi.fn<(...values: unknown[]) => void>();
   const streams = new EventStreams({
     access: { endOf: () => undefined },
     clock: new ManualClock(),
     callerOf: async ({ url = '' }) => ({ actor: url, origin: '' }),
-    assertServing: vi.fn(),
+    assertServing: () => undefined,
     quotas: new SmallQuotas(2),
     onError,
   });
-  const source = { take: () => Promise.reject(new Error('bug')), close: vi.fn() };
+  const source = { take: () => Promise.reject(new Error('bug')), close: () => undefined };
   const open = (url: string): Promise<Page> => streams.page({ url, socket: {} } as IncomingMessage, () => source);
   const [oldest] = [await open('large'), await open('large')];
   await expect(open('large')).rejects.toThrow('the maximum');

@@ -29,7 +29,7 @@ it('a large response counts against the quota until it is closed', async () => {
   const quota = new SharedQuota(bytes.length);
   const api = new JsonApi({
     call: async () => bytes,
-    hold: async (_, size) => quota.acquire('a', vi.fn(), size),
+    hold: async (_, size) => quota.acquire('a', () => undefined, size),
     files,
     slices,
   });

@@ -28,8 +28,14 @@ it('a follower returns the results of transactions that together exceed a peer m
 });
 
 it('large writes wait for the forwarding window while small ones pass, and time out as overloaded', () => {
-  const ask = vi.fn(() => true);
-  const calls = new WriteCalls({ clock: new ManualClock(), memberId: 'a', timeoutTicks: 5, propose: vi.fn(), ask });
+  const ask = vi.fn<() => boolean>(() => true);
+  const calls = new WriteCalls({
+    clock: new ManualClock(),
+    memberId: 'a',
+    timeoutTicks: 5,
+    propose: () => undefined,
+    ask,
+  });
   calls.leaderChanged('b');
   const outcomes: string[] = [];
   const half = forwardLimits.windowBytesMax / 2 - command.length;
@@ -47,7 +53,7 @@ it('large writes wait for the forwarding window while small ones pass, and time 
 it('a leader returns only the results that fit to a follower without a window', () => {
   const add: WriteCalls['add'] = (_command, _source, done) =>
     done({ ok: true, result: { kind: 'table-changed', revision: 1, result: new Uint8Array(mib) } });
-  const options = { calls: { add }, nowMs: () => 0, admit: () => 0, schedule: vi.fn() };
+  const options = { calls: { add }, nowMs: () => 0, admit: () => 0, schedule: () => undefined };
   const commands = Array.from({ length: 20 }, () => ({ command, remainingMs: Infinity }));
   const responses: ForwardAnswer[] = [];
   new PeerRequests(options as unknown as PeerRequestsOptions).handle('b', { kind: 'execute', commands }, (each) =>
@@ -62,7 +68,7 @@ it('an oversized or failed peer message fails only its request', async () => {
   const cluster = await ConsulCluster.started();
   const huge = new Uint8Array(transportDefaults.messageBytesMax);
   const respond = vi
-    .fn(async () => Uint8Array.of(7))
+    .fn<() => Promise<Uint8Array>>(async () => Uint8Array.of(7))
     .mockResolvedValueOnce(huge)
     .mockRejectedValueOnce(new Error('bug'));
   cluster.replica('b').onQuestion('map', respond);

@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { type LinkOwner, PeerLink } from '../../../src/transport/peer-link.ts';
 import type { PeerWire } from '../../../src/transport/peer-wire.ts';
@@ -11,9 +11,13 @@ it('a link drops a message above the size limit, and sends one at the limit', ()
   const written: number[] = [];
   const openMessages: PeerWire['openMessages'] = (_address, events) => {
     clock.nextTurn(() => events.onAccepted(head));
-    return { write: (batch) => void written.push(batch.length), end: vi.fn(), cancel: vi.fn() };
+    return { write: (batch) => void written.push(batch.length), end: () => undefined, cancel: () => undefined };
   };
-  const owner = { batchHead: () => head, onAnswer: vi.fn(), onConnected: vi.fn() } as unknown as LinkOwner;
+  const owner = {
+    batchHead: () => head,
+    onAnswer: () => undefined,
+    onConnected: () => undefined,
+  } as unknown as LinkOwner;
   const wire = { openMessages } as PeerWire;
   const link = new PeerLink({ to: 'b', address: 'b:1', wire, clock, random: new SeededRandom(1), limits, owner });
   link.start();

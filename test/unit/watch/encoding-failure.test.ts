@@ -10,7 +10,7 @@ import { TestSink } from './follower.ts';
 it.each(['snapshot', 'delta', 'progress'])('a %s that cannot be encoded ends only its watch', (kind) => {
   const driver = new RegistryDriver();
   const clock = new ManualClock();
-  const onError = vi.fn();
+  const onError = vi.fn<(...values: unknown[]) => void>();
   let ageMs = kind === 'snapshot' ? NaN : 0;
   const hub = new WatchHub({
     state: () => driver.state,
@@ -37,7 +37,7 @@ it.each(['snapshot', 'delta', 'progress'])('a %s that cannot be encoded ends onl
 });
 
 it('a batch from another cluster that cannot be encoded ends only its watch', () => {
-  const onEnded = vi.fn();
+  const onEnded = vi.fn<(...values: unknown[]) => void>();
   const clusters = { sources: () => [{ cluster: 'eu', gateway: '', instances: { views: [] }, ageMs: NaN }] };
   const parts = { clusters, isWritable: () => true, sender: () => ({ member: 'a', clusterId: 'c' }), onEnded };
   const watches = new RemoteWatches(parts as unknown as RemoteWatchParts);

@@ -1,0 +1,42 @@
+import type { WriteOutcome } from '../types.ts';
+
+/**
+ * `client`: a caller of this member. `peer`: forwarded by a member that takes this one for the leader; never forwarded
+ * again. `own`: from the leader itself, such as the end of a lease. It has no deadline, since the leader must know
+ * whether it may still be applied. The leader limits their number itself.
+ */
+export type CallSource = 'client' | 'peer' | 'own';
+
+export interface CallTerms {
+  /** On the monotonic clock. Default: none. */
+  readonly deadlineMs?: number | undefined;
+  /**
+   * The command takes effect once, however often it is applied. So if the answer of a leader is lost, the next leader
+   * may get the command again.
+   */
+  readonly isRepeatable?: boolean;
+  /** How long the command takes to apply: see entry-weight.ts. Default: 0. */
+  readonly weight?: number;
+  /** See `resultBytesOf`. Default: 0. */
+  readonly resultBytes?: number;
+}
+
+export interface Call {
+  /** Emptied once the call is settled. */
+  command: Uint8Array;
+  readonly source: CallSource;
+  readonly onOutcome: (outcome: WriteOutcome) => void;
+  /** On the monotonic clock. After this time nobody waits for the call, and it is not proposed any more. */
+  readonly deadlineMs: number;
+  readonly isRepeatable: boolean;
+  readonly weight: number;
+  /** The command and its largest possible result. */
+  readonly forwardBytes: number;
+  /** The forwarding window was full at the last attempt. */
+  isDeferred: boolean;
+  /** The call may be in the log. Only its entry or the deadline decides now. */
+  proposed: boolean;
+  /** A lost leader may have proposed the call. So a later refusal does not prove that it has no effect. */
+  isInDoubt: boolean;
+  settled: boolean;
+}
