@@ -84,7 +84,8 @@ beforeAll(async () => {
   await cluster.whole(90_000);
   await cluster.kill('c', 'SIGTERM');
   for (const line of ['cluster replace c d', 'config set kept yes', 'snapshot save backup.rollcall']) {
-    expect(await run(line)).toEqual(ended(0, ''));
+    const { code, said } = await run(line);
+    if (code !== 0) throw new Error(`${line}: ${said}`);
   }
   await cluster.converged(90_000);
   await cluster.whole(90_000);
