@@ -80,7 +80,7 @@ it('name: both say that the host is not known', async () => {
   const address = 'no-such-host.invalid';
   await here.put('named', 80, { endpoints: [{ name: 'main', protocol: 'http', address, port: 80 }] });
   const named = `instance i80 of named at ${address}:80: its host name is not known here`;
-  await expect(here.client.fetch('named', '/')).rejects.toThrow(named);
+  await expect(here.client.fetch('named', '/')).rejects.toHaveProperty('cause.message', expect.stringContaining(named));
   expect(await trace('named')).toMatchObject({ text: expect.stringMatching(/^name +\d+ ms +FAILED: its host name/m) });
 });
 

@@ -216,7 +216,8 @@ it('falls back for a real service after DNS queries for more unknown names than 
     const names = Array.from({ length: 50 }, (_, i) => `unknown-${batch}-${i}.service.consul`);
     await Promise.allSettled(names.map((name) => dns.resolveSrv(name)));
   }
-  expect(await dns.resolveSrv('late.service.consul')).toMatchObject([{ port: 9 }]);
+  // A member waits only two seconds for the first response of the other cluster.
+  await expect.poll(() => dns.resolveSrv('late.service.consul'), soon).toMatchObject([{ port: 9 }]);
   const metrics = await (await fetch(`http://127.0.0.1:${here.member.http}/metrics`)).text();
   expect(metrics).toContain('rollcall_quota_used{quota="remote_services:far"} 1000');
 });
