@@ -24,7 +24,9 @@ export function KeyForm({ isHidden = false, name, namespace, onDone, present }: 
   const [reason, setReason] = useState('');
   const [error, setError] = useState<Error>();
   const [isBusy, setBusy] = useState(false);
-  const condition = seen === undefined ? { ifAbsent: true } : { ifVersion: seen.version, flags: seen.flags };
+  // A write without flags keeps those of Consul's clients, which may be too large to send.
+  const flags = Number.isSafeInteger(Number(seen?.flags)) ? seen?.flags : undefined;
+  const condition = seen === undefined ? { ifAbsent: true } : { ifVersion: seen.version, flags };
   const onSubmit = (event: Event): void => {
     event.preventDefault();
     setBusy(true);

@@ -13,8 +13,8 @@ const opening = [
   '',
   '- All names are in the package `rollcall.v1`. A field that is left out has the zero value of its type: 0, `""`, ' +
     'false, an empty list, the first value of an enum. Only a field marked *optional* tells absent from zero.',
-  '- No `uint64` of Rollcall exceeds 2^53 - 1, so a double holds it exactly. Only `ping_id` and `watch_id` may: the ' +
-    'member returns them as you sent them.',
+  '- No `uint64` of Rollcall exceeds 2^53 - 1, so a double holds it exactly. Only `flags`, `ping_id` and `watch_id` ' +
+    'may: the member returns them as you sent them.',
   '- Times and durations are in milliseconds.',
   '- Ignore fields and enum values that your client does not know: they come from a newer member.',
 ].join('\n');

@@ -3,6 +3,7 @@ import type { EnumText, FieldText, Interface, MessageText, TypeText } from '../d
 
 /** Numbers that a client chooses and gets back unchanged: they may exceed 2^53 - 1. */
 const opaqueFields: readonly string[] = [
+  'ConfigOperation.flags',
   'SessionPing.ping_id',
   'WatchAck.watch_id',
   'WatchCancel.watch_id',

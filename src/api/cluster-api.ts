@@ -93,10 +93,10 @@ export class ReplicaClusterApi implements ClusterApi {
     return this.#options.replica.admin.transferLeadership(to);
   }
 
-  async *backup(caller?: Caller): AsyncGenerator<BackupPart, void, undefined> {
+  async *backup(caller?: Caller, isStale: boolean = false): AsyncGenerator<BackupPart, void, undefined> {
     this.#check('Backup', caller);
     const { replica, version } = this.#options;
-    yield* replica.backup(version);
+    yield* replica.backup(version, isStale);
   }
 
   /** @param caller Undefined: the member itself. */

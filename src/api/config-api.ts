@@ -196,6 +196,9 @@ export class ReplicatedConfigApi implements ConfigApi {
     const { compare, namespace, otherwise, reason, requestId, then } = change;
     return admission.run('write', caller, async () => {
       await needFeature(replica, 'key', 'configuration');
+      if ([...then, ...otherwise].some(({ kind }) => kind === 'put-exact')) {
+        await needFeature(replica, 'exact_flags', 'exact-flags');
+      }
       const added = [...then, ...otherwise].flatMap(({ key, kind }) => (kind === 'delete' ? [] : key));
       await checkKeyRoom(replica, namespace, added);
       const keys = [...new Set([...compare, ...then, ...otherwise].map(({ key }) => key))];

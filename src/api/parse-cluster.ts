@@ -13,9 +13,8 @@ export function parseListMembers(bytes: Uint8Array): void {
   decodeRequest(tables.ListMembersRequest, bytes);
 }
 
-/** BackupRequest has no fields yet, either. */
-export function parseBackup(bytes: Uint8Array): void {
-  decodeRequest(tables.BackupRequest, bytes);
+export function parseBackup(bytes: Uint8Array): { readonly stale: boolean } {
+  return decodeRequest(tables.BackupRequest, bytes).values;
 }
 
 export function parseAddMember(bytes: Uint8Array): ChangeMembershipRequest {

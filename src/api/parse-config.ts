@@ -111,11 +111,13 @@ function operationsOf(field: string, operations: readonly Operation[]): ConfigOp
     if (keys.has(key)) throw invalidField(joinPath(path, 'key'), `${quoted(key)} is there twice; write each key once`);
     keys.add(key);
     const { flags, secret, value } = values;
-    const isEmpty = flags === 0 && !secret && value.length === 0;
+    const isEmpty = flags === 0 && !values.exact_flags && !secret && value.length === 0;
     if (values.delete && !isEmpty)
       throw invalidField(joinPath(path, 'delete'), 'must not be set together with a value');
     if (values.delete) return { kind: 'delete', key };
     checkKeyValue(joinPath(path, 'value'), value);
+    if (values.exact_flags) return { kind: 'put-exact', key, value, flags, isSecret: secret };
+    if (typeof flags === 'bigint') throw invalidField(joinPath(path, 'flags'), 'is above 2^53 - 1; set exact_flags');
     return { kind: 'put', key, value, flags, isSecret: secret };
   });
 }

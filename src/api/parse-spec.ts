@@ -24,8 +24,8 @@ type SpecMessage = Decoded<typeof tables.InstanceSpec>;
 
 export interface SpecRules {
   /**
-   * The first endpoint may have the port 0: the service has registered none. Default: false, since a port that is
-   * missing is nearly always a mistake.
+   * The first endpoint may have the port 0: the service has registered none. Default: only if the spec has the field
+   * `consul`, since otherwise a missing port is nearly always a mistake.
    */
   readonly isPortless?: boolean;
 }
@@ -93,8 +93,9 @@ export function checkedName(
   return { namespace, service: values.service, id: values.id };
 }
 
-function checkEndpoints(spec: SpecMessage, path: string, { isPortless = false }: SpecRules): void {
-  const { endpoints } = spec.values;
+function checkEndpoints(spec: SpecMessage, path: string, rules: SpecRules): void {
+  const { consul, endpoints } = spec.values;
+  const { isPortless = consul !== '' } = rules;
   checkNotEmpty(path, endpoints.length, apiBounds.endpointsMax);
   for (const [i, { values }] of endpoints.entries()) {
     const at = `${path}[${i}]`;

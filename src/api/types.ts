@@ -395,7 +395,7 @@ export interface ClusterApi {
   /** '': to the member that is furthest. Resolves with who leads then. */
   transferLeadership(to: string, caller: Caller): Promise<string>;
   /** The whole state as a file, in parts. */
-  backup(caller: Caller): AsyncIterable<BackupPart>;
+  backup(caller: Caller, isStale?: boolean): AsyncIterable<BackupPart>;
 }
 
 export interface ChangeMembershipRequest {

@@ -64,6 +64,8 @@ export const featureLevels = {
   policies: 8,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
+  /** A change of settings may set any 64-bit flags, and keys with large flags keep their former versions. */
+  'exact-flags': 9,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -18,6 +18,9 @@ export function fileErrorOf(error: unknown): CliError | undefined {
   // On a read-only disk, Node.js reports a directory that it could not make as missing.
   const why = code === 'ENOENT' && syscall === 'mkdir' ? 'the directory cannot be made' : reasons.get(code);
   if (path === undefined || why === undefined) return undefined;
+  if (code === 'ENOSPC' || code === 'EDQUOT') {
+    return new CliError(exitCodes.usage, `${path} cannot be used: ${why}`, 'free space there, or use another disk');
+  }
   const hint =
     syscall === 'mkdtemp'
       ? 'set TMPDIR to a directory that you may write'

@@ -33,6 +33,11 @@ const whole: Check = (field, value) => {
   refuse(field, value, 'a whole number');
 };
 
+const keyFlags: Check = (field, value) => {
+  if (typeof value !== 'bigint') whole(field, value);
+  else if (value !== BigInt.asUintN(64, value)) refuse(field, String(value), '0 to 2^64 - 1');
+};
+
 const flag: Check = (field, value) => {
   if (typeof value !== 'boolean') refuse(field, value, 'true or false');
 };
@@ -112,7 +117,7 @@ const configValue: Check = (field, value) => {
 const configOperation: Check = (field, value) => {
   const { delete: deleted, put } = Object(value) as { readonly delete?: unknown; readonly put?: unknown };
   if (deleted === undefined)
-    objectOf({ put: text, value: configValue, flags: whole, secret: flag }, 'put', 'value')(field, value);
+    objectOf({ put: text, value: configValue, flags: keyFlags, secret: flag }, 'put', 'value')(field, value);
   else if (put === undefined) text(fieldPath(field, 'delete'), deleted);
   else refuse(field, value, 'either put or delete');
 };
@@ -345,6 +350,7 @@ export const checkArguments = {
   listWatchers: objectOf({ namespace: text, behindRevision: whole, signal }),
   reportHealth: objectOf({ ...key, failing: flag, incarnation: whole, signal }, 'service', 'id'),
   list: objectOf(reading),
+  backup: objectOf({ consistency, timeoutMs: whole, signal }),
   callOptions: objectOf({ timeoutMs: whole, signal }),
   watch: objectOf({ ...watching, acks: flag, since: whole, clusterId: text, once: flag, timeoutMs: whole }),
   watchSet: objectOf({ ...watching, onChange: callback, onFailed: callback }),

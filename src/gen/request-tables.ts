@@ -610,8 +610,9 @@ export function requestTables(max: CountsMax) {
       key: { number: 1, type: 'string' },
       delete: { number: 2, type: 'bool' },
       value: { number: 3, type: 'bytes' },
-      flags: { number: 4, type: 'uint64' },
+      flags: { number: 4, type: 'uint64', isOpaque: true },
       secret: { number: 5, type: 'bool' },
+      exact_flags: { number: 6, type: 'bool' },
     },
   } as const;
   const TxnConfigRequest = {
@@ -736,6 +737,7 @@ export function requestTables(max: CountsMax) {
   const BackupRequest = {
     name: 'BackupRequest',
     fields: {
+      stale: { number: 1, type: 'bool' },
     },
   } as const;
   const WhoAmIRequest = {

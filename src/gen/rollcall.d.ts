@@ -6115,6 +6115,9 @@ export namespace rollcall {
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
+            /** BackupRequest stale. */
+            stale: boolean;
+
             /**
              * Creates a new BackupRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -6146,6 +6149,9 @@ export namespace rollcall {
 
             /** Properties of a BackupRequest. */
             interface $Properties {
+
+                /** BackupRequest stale */
+                stale?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -6284,6 +6290,12 @@ export namespace rollcall {
             /** ConfigEntry lock. */
             lock: boolean;
 
+            /** ConfigEntry consulFlags. */
+            consulFlags?: (string|null);
+
+            /** ConfigEntry held. */
+            held?: (boolean|null);
+
             /**
              * Creates a new ConfigEntry instance using the specified properties.
              * @param [properties] Properties to set
@@ -6354,6 +6366,12 @@ export namespace rollcall {
 
                 /** ConfigEntry lock */
                 lock?: (boolean|null);
+
+                /** ConfigEntry consulFlags */
+                consulFlags?: (string|null);
+
+                /** ConfigEntry held */
+                held?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -7150,6 +7168,9 @@ export namespace rollcall {
             /** ConfigOperation secret. */
             secret: boolean;
 
+            /** ConfigOperation exactFlags. */
+            exactFlags: boolean;
+
             /**
              * Creates a new ConfigOperation instance using the specified properties.
              * @param [properties] Properties to set
@@ -7196,6 +7217,9 @@ export namespace rollcall {
 
                 /** ConfigOperation secret */
                 secret?: (boolean|null);
+
+                /** ConfigOperation exactFlags */
+                exactFlags?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -8589,6 +8589,8 @@ export const rollcall = $root.rollcall = (() => {
                             this[keys[i]] = properties[keys[i]];
             };
 
+            BackupRequest.prototype.stale = false;
+
             BackupRequest.create = function(properties) {
                 return new BackupRequest(properties);
             };
@@ -8600,6 +8602,8 @@ export const rollcall = $root.rollcall = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
+                if (message.stale != null && $Object.hasOwnProperty.call(message, "stale") && message.stale !== false)
+                    writer.uint32(8).bool(message.stale);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8613,7 +8617,7 @@ export const rollcall = $root.rollcall = (() => {
                     _depth = 0;
                 if (_depth > $Reader.recursionLimit)
                     throw $Error("max depth exceeded");
-                let end, message;
+                let end, message, value;
                 if (length === $undefined)
                     end = reader.len;
                 else {
@@ -8631,7 +8635,19 @@ export const rollcall = $root.rollcall = (() => {
                         _end = $undefined;
                         break;
                     }
-                    reader.skipType(tag & 7, _depth, tag);
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.stale = value;
+                            else
+                                delete message.stale;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
                         $util.makeProp(message, "$unknowns", false);
                         (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
@@ -8770,6 +8786,22 @@ export const rollcall = $root.rollcall = (() => {
             ConfigEntry.prototype.reason = "";
             ConfigEntry.prototype.deleted = false;
             ConfigEntry.prototype.lock = false;
+            ConfigEntry.prototype.consulFlags = null;
+            ConfigEntry.prototype.held = null;
+
+            let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(ConfigEntry.prototype, "_consulFlags", {
+                get: $util.oneOfGetter($oneOfFields = ["consulFlags"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(ConfigEntry.prototype, "_held", {
+                get: $util.oneOfGetter($oneOfFields = ["held"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             ConfigEntry.create = function(properties) {
                 return new ConfigEntry(properties);
@@ -8808,6 +8840,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(96).bool(message.deleted);
                 if (message.lock != null && $Object.hasOwnProperty.call(message, "lock") && message.lock !== false)
                     writer.uint32(104).bool(message.lock);
+                if (message.consulFlags != null && $Object.hasOwnProperty.call(message, "consulFlags"))
+                    writer.uint32(114).string(message.consulFlags);
+                if (message.held != null && $Object.hasOwnProperty.call(message, "held"))
+                    writer.uint32(120).bool(message.held);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8956,6 +8992,20 @@ export const rollcall = $root.rollcall = (() => {
                                 message.lock = value;
                             else
                                 delete message.lock;
+                            continue;
+                        }
+                    case 14: {
+                            if (wireType !== 2)
+                                break;
+                            message.consulFlags = reader.stringVerify();
+                            message._consulFlags = "consulFlags";
+                            continue;
+                        }
+                    case 15: {
+                            if (wireType !== 0)
+                                break;
+                            message.held = reader.bool();
+                            message._held = "held";
                             continue;
                         }
                     }
@@ -10088,6 +10138,7 @@ export const rollcall = $root.rollcall = (() => {
             ConfigOperation.prototype.value = $util.newBuffer([]);
             ConfigOperation.prototype.flags = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ConfigOperation.prototype.secret = false;
+            ConfigOperation.prototype.exactFlags = false;
 
             ConfigOperation.create = function(properties) {
                 return new ConfigOperation(properties);
@@ -10110,6 +10161,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(32).uint64(message.flags);
                 if (message.secret != null && $Object.hasOwnProperty.call(message, "secret") && message.secret !== false)
                     writer.uint32(40).bool(message.secret);
+                if (message.exactFlags != null && $Object.hasOwnProperty.call(message, "exactFlags") && message.exactFlags !== false)
+                    writer.uint32(48).bool(message.exactFlags);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -10186,6 +10239,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.secret = value;
                             else
                                 delete message.secret;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.exactFlags = value;
+                            else
+                                delete message.exactFlags;
                             continue;
                         }
                     }

@@ -59,8 +59,8 @@ export function clusterService(cluster: ClusterApi, context: CallContext): GrpcS
       backups,
       { name: 'Backup', stallMsMax: backupStallMsMax },
       async function* (request, caller) {
-        parseBackup(request);
-        for await (const part of cluster.backup(caller)) yield renderBackup(part);
+        const { stale } = parseBackup(request);
+        for await (const part of cluster.backup(caller, stale)) yield renderBackup(part);
       },
     ),
   };

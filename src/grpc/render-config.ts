@@ -68,6 +68,8 @@ function writeKey(field: number, key: ConfigKey): void {
     .uint(10, key.timeMs)
     .string(11, key.reason)
     .bool(12, key.isDeleted)
-    .bool(13, isLock(key))
-    .endMessage();
+    .bool(13, isLock(key));
+  if (key.hold !== undefined && key.flags !== 0) writer.string(14, String(key.flags));
+  if (isLock(key)) writer.boolPresent(15, key.hold?.leaseId !== 0);
+  writer.endMessage();
 }

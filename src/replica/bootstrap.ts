@@ -202,7 +202,8 @@ export class Bootstrap {
     });
     if (repaired !== undefined) observer.event({ kind: 'record-mended', problem: repaired });
     if (damage !== undefined) observer.event({ kind: 'log-damaged', lastIndex, problem: damage });
-    const { lost } = recovered;
+    const { lost, rebuilt } = recovered;
+    if (rebuilt !== undefined) observer.event({ kind: 'record-mended', problem: rebuilt });
     if (lost !== undefined) observer.event({ kind: 'state-lost', from: lost.from, problem: lost.problem });
     this.waitingFor = '';
   }

@@ -22,6 +22,16 @@ export interface Unchecked {
   readonly snapshot: StateSnapshot;
   /** Of the records in the flat file. */
   readonly checksum: number;
+  /** Set by `checkFlat`. */
+  isVerified: boolean;
+}
+
+/**
+ * The index of the flat file, while it may be the only intact copy of `store`. Until then the file must not be
+ * overwritten, and the log after this index is needed.
+ */
+export function unverifiedIndex(unchecked: Unchecked | undefined, store: StateStore): number | undefined {
+  return unchecked?.store === store && !unchecked.isVerified ? unchecked.snapshot.mark.index : undefined;
 }
 
 /**
@@ -46,7 +56,7 @@ export async function leaveFlat(
   }
 }
 
-/** Loads the state from the flat file, and removes the file. Undefined: there is none, or it cannot be used. */
+/** Loads the state from the flat file. Undefined: there is none, or it cannot be used. */
 export async function loadFlat(
   store: StateStore,
   createState: () => Registry,
@@ -65,25 +75,23 @@ export async function loadFlat(
   } catch {
     // If the fault is in the state and not in the file, the load from the store reports it.
     return undefined;
-  } finally {
-    // Not awaited: to free a large file takes a while.
-    void flat.remove();
   }
-  return { state, unchecked: { store, snapshot: await store.openSnapshot(), checksum: flat.checksum } };
+  return {
+    state,
+    unchecked: { store, snapshot: await store.openSnapshot(), checksum: flat.checksum, isVerified: false },
+  };
 }
 
 /**
  * Does what a load from the flat file left out: reads the store, computes its hash, and compares its records with those
- * of the file. Pauses after each batch for as long as the batch took, so that calls go first.
+ * of the file. If they match, it removes the file. Pauses after each batch for as long as the batch took, so that
+ * calls go first.
  *
  * @throws StorageError 'damaged' as `loadState`, and if the records differ; 'refused' if the store was closed,
  *   or if the member stops. The next start then checks again.
  */
-export async function checkFlat(
-  { snapshot, checksum }: Unchecked,
-  clock: Clock,
-  isStopped: () => boolean,
-): Promise<void> {
+export async function checkFlat(unchecked: Unchecked, clock: Clock, isStopped: () => boolean): Promise<void> {
+  const { checksum, snapshot, store } = unchecked;
   const hash = new StateHash();
   const packer = new BlockPacker();
   async function* readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
@@ -114,6 +122,9 @@ export async function checkFlat(
   }
   joiner.finish();
   packer.take();
-  if (packer.checksum === checksum) return;
-  throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');
+  if (packer.checksum !== checksum) {
+    throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');
+  }
+  await store.removeFlat?.();
+  unchecked.isVerified = true;
 }

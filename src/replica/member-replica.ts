@@ -159,9 +159,9 @@ export class MemberReplica implements Replica {
     return this.#live((serving) => serving.readBarrier());
   }
 
-  async *backup(version: string): ReturnType<Replica['backup']> {
+  async *backup(version: string, isStale: boolean = false): ReturnType<Replica['backup']> {
     this.assertServing();
-    yield* must(this.#serving, 'parts of a serving member').backups.read(version);
+    yield* must(this.#serving, 'parts of a serving member').backups.read(version, isStale);
   }
 
   async ask(...[member, ...question]: Parameters<Replica['ask']>): Promise<Uint8Array | undefined> {

@@ -23,14 +23,16 @@ export interface Recovered {
   readonly lost: LostState | undefined;
   /** Set if the state came from the flat file. */
   readonly unchecked?: Unchecked | undefined;
+  /** Set if the stored state was corrupt, and has been rebuilt from the flat file. Describes the corruption. */
+  readonly rebuilt?: string | undefined;
   /** The threads that have loaded the state. Default: one. */
   readonly threads?: number;
 }
 
 /**
  * Opens the state, then the log, then the hard state, since each part checks the next. Loads the state and compares its
- * hash. Increases the boot number durably. A damaged state can be rebuilt from a complete log, or by other members.
- * Rejects with StorageError if the member must not start; then nothing was removed.
+ * hash. Increases the boot number durably. A damaged state can be rebuilt from its flat file, from a complete log, or
+ * by other members. Rejects with StorageError if the member must not start; then nothing was removed.
  *
  * @param goOn Called for each record. It ends the load by throwing a StorageError 'refused'.
  */
@@ -43,9 +45,9 @@ export async function recover(
 ): Promise<Recovered> {
   // The other thread reads the log meanwhile. If that thread has ended, `consensus.recover` reports it.
   const reading = consensus.readAhead().catch(() => undefined);
-  let opened: Opened;
+  let opened: Opened & Rebuild;
   try {
-    opened = await openState(storage, createState, goOn);
+    opened = await openOrRebuild(storage, createState, goOn);
   } finally {
     await reading;
   }
@@ -59,15 +61,17 @@ export async function recover(
   else if (index < baseIndex) text = `ends at index ${index}, the log begins after ${baseIndex}: a flush was lost`;
   else if (index > lastIndex) text = `ends at index ${index}, what is left of the log at ${lastIndex}`;
   if (opened.problem === undefined && text === undefined) {
-    const { directory, state, threads, unchecked } = opened;
-    return { directory, state, consensus: found, lost: undefined, threads, unchecked };
+    const { directory, rebuilt, state, threads, unchecked } = opened;
+    // The store is verified and fits the log. After a load from the flat file, `checkFlat` does this.
+    if (unchecked === undefined) await directory.store.removeFlat?.();
+    return { directory, state, consensus: found, lost: undefined, rebuilt, threads, unchecked };
   }
   const problem = opened.problem ?? new StorageError('damaged', 'state', text ?? '');
   // After a bug in this build, the log would lead to the same wrong state.
   const from = baseIndex === 0 && !wasFenced ? 'log' : 'leader';
   if (from === 'leader' && isAlone) {
     await Promise.allSettled([consensus.close(), opened.directory?.close()]);
-    throw problem;
+    throw unrepairable(problem, opened.rebuildFailure);
   }
   const directory = opened.directory ?? (await storage.openState('start-over'));
   if (directory.store.mark.index > 0) await directory.startOver();
@@ -84,6 +88,39 @@ type Opened =
       problem?: undefined;
     }
   | { readonly flushed: FlushedState; readonly directory: StateDirectory | undefined; readonly problem: StorageError };
+
+interface Rebuild {
+  readonly rebuilt?: string;
+  readonly rebuildFailure?: string;
+}
+
+async function openOrRebuild(
+  storage: ServingStorage,
+  createState: () => Registry,
+  goOn: () => void,
+): Promise<Opened & Rebuild> {
+  const opened = await openState(storage, createState, goOn);
+  try {
+    if (!(await storage.rebuildState({ mark: opened.directory?.store.mark, isCorrupt: opened.problem !== undefined })))
+      return opened;
+  } catch (error) {
+    // The log or another member may still have the state.
+    return { ...opened, rebuildFailure: error instanceof Error ? error.message : String(error) };
+  }
+  await opened.directory?.close();
+  const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. The state was rebuilt from the flat file`;
+  return { ...(await openState(storage, createState, goOn)), rebuilt };
+}
+
+function unrepairable(problem: StorageError, rebuildFailure: string | undefined): StorageError {
+  const sentences = [
+    problem.message.replace(`${problem.file}: `, ''),
+    ...(rebuildFailure === undefined ? [] : [`Rebuilding it from the flat file failed: ${rebuildFailure}`]),
+    'This is the only voter, and its log is not enough to rebuild the state. Nothing was removed',
+    'Move the data directory aside, and run `rollcall snapshot restore BACKUP --config FILE`',
+  ];
+  return new StorageError('damaged', problem.file, sentences.join('. '), { cause: problem });
+}
 
 async function openState(storage: ServingStorage, createState: () => Registry, goOn: () => void): Promise<Opened> {
   let directory: StateDirectory | undefined;

@@ -4,6 +4,7 @@ import type { DiskSpace } from '../storage/disk-space.ts';
 import type { HardStateFile } from '../storage/hard-state.ts';
 import type { IdentityFile } from '../storage/directory-identity.ts';
 import type { LogBase } from '../storage/log-types.ts';
+import type { StoredState } from '../storage/state-rebuild.ts';
 import type { StateDirectory } from '../storage/state-store.ts';
 
 /** What the log needs to know about the flushed state to check its own end. */
@@ -40,7 +41,7 @@ export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' |
 /** What the serving side needs. */
 export type ServingStorage = Pick<
   ReplicaStorage,
-  'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'space'
+  'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'rebuildState' | 'space'
 >;
 
 /**
@@ -61,6 +62,8 @@ export interface ReplicaStorage {
   openHardState(): Promise<HardStateFile>;
   /** @param damaged Replaces a damaged state by an empty one. Default: rejects, and changes nothing. */
   openState(damaged?: 'start-over'): Promise<StateDirectory>;
+  /** Replaces a corrupt or outdated state by the content of its flat file: see storage/state-rebuild.ts. */
+  rebuildState(stored: StoredState): Promise<boolean>;
   /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */
   readAhead(): Promise<void>;
   /** Rejects with StorageError 'damaged' if no other member can repair the log. Then nothing was removed. */

@@ -118,11 +118,12 @@ export interface Replica {
    */
   assertServing(): void;
   /**
-   * A backup of everything acknowledged before the call, read beside the writes.
+   * A backup of everything acknowledged before the call, read beside the writes. A stale one needs no leader, and has
+   * only what this member has applied.
    *
    * @param version Of this program.
    */
-  backup(version: string): AsyncGenerator<BackupPart, void, undefined>;
+  backup(version: string, isStale?: boolean): AsyncGenerator<BackupPart, void, undefined>;
   /** Called after each turn that applied entries, even if they have no events. */
   onApplied(listener: (turn: AppliedTurn) => void): () => void;
   /** A snapshot has replaced the state. Every watch needs a reset at the new revision. */

@@ -15,6 +15,7 @@ import { openLog } from './open-log.ts';
 import { SegmentedLog } from '../storage/segmented-log.ts';
 import { openStateDirectory } from '../storage/state-directory.ts';
 import type { StateEngine } from '../storage/state-engine.ts';
+import { rebuildState } from '../storage/state-rebuild.ts';
 
 export interface MemberStorageOptions {
   readonly clock: Clock;
@@ -41,6 +42,7 @@ export async function openServingStorage(options: Omit<MemberStorageOptions, 'se
     replaces: new DiskNote(disk, 'replaces'),
     awaitedMembers: new DiskNote(disk, 'awaited-members'),
     openState: (damaged) => openStateDirectory({ disk, engine, damaged: damaged ?? 'refuse' }),
+    rebuildState: (stored) => rebuildState(disk, engine, stored),
     space: new DiskSpace(disk),
   };
 }

@@ -1,4 +1,5 @@
 import { assert, must } from '../base/assert.ts';
+import { isLockFlags } from '../base/key-flags.ts';
 import {
   bytes,
   checked,
@@ -66,6 +67,14 @@ export type ConfigOperation =
       readonly flags: number;
       readonly isSecret: boolean;
     }
+  /** As `put`, but the flags may have 64 bits, and 0 clears those of Consul's clients. Needs 'exact-flags'. */
+  | {
+      readonly kind: 'put-exact';
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly flags: Uint64;
+      readonly isSecret: boolean;
+    }
   | { readonly kind: 'delete'; readonly key: string }
   /** Gives the key the value of this version; 0: of the last one before the present one. */
   | { readonly kind: 'restore'; readonly key: string; readonly version: number };
@@ -106,12 +115,26 @@ export const keyShape = checked(text, (value) => {
   assert(/^[!-~]+$/.test(value) && value.length <= keyBytesMax, 'a key that cannot be');
 });
 export const namespaceShape = checked(text, (value) => assert(isNamespace(value), 'a namespace that cannot be'));
+/** 0 to 2^64-1. */
+export const wideNumber: Shape<Uint64> = {
+  write: (writer, value) => {
+    const whole = BigInt(value);
+    writer.varint(Number(whole >> 32n)).varint(Number(whole & 0xffff_ffffn));
+  },
+  read: (reader) => {
+    const [high, low] = [reader.varint(), reader.varint()];
+    assert(high < 2 ** 32 && low < 2 ** 32, 'a number above 64 bits');
+    const value = (BigInt(high) << 32n) | BigInt(low);
+    return value > BigInt(Number.MAX_SAFE_INTEGER) ? value : Number(value);
+  },
+};
 const operations = checked(
   listOf(
     variant<ConfigOperation>('change of a key', {
       put: fields({ key: keyShape, value: bytes, flags: varint, isSecret: flag }),
       delete: fields({ key: keyShape }),
       restore: fields({ key: keyShape, version: varint }),
+      'put-exact': fields({ key: keyShape, value: bytes, flags: wideNumber, isSecret: flag }),
     }),
     operationsMax,
   ),
@@ -133,19 +156,6 @@ export const resultShape = fields<ConfigResult>({
   succeeded: flag,
   outcomes: listOf(fields({ version: varint, isChanged: flag }), operationsMax),
 });
-/** 0 to 2^64-1. */
-export const wideNumber: Shape<Uint64> = {
-  write: (writer, value) => {
-    const whole = BigInt(value);
-    writer.varint(Number(whole >> 32n)).varint(Number(whole & 0xffff_ffffn));
-  },
-  read: (reader) => {
-    const [high, low] = [reader.varint(), reader.varint()];
-    assert(high < 2 ** 32 && low < 2 ** 32, 'a number above 64 bits');
-    const value = (BigInt(high) << 32n) | BigInt(low);
-    return value > BigInt(Number.MAX_SAFE_INTEGER) ? value : Number(value);
-  },
-};
 /** Of every version. */
 const commonShape = fields<Omit<ConfigVersion, 'hold' | 'flags'> & { readonly flags: number }>({
   version: varint,
@@ -276,7 +286,7 @@ export function writeKey(turn: TableTurn, within: string, name: string, content:
   const version = (before?.version ?? deletion?.number ?? totalOf(turn).versionMax) + 1;
   const author = { identity, origin, reason, timeMs: turn.wallMs };
   const written = encoded(versionShape, { ...content, ...author, version });
-  const isKept = before !== undefined && !isLock(before);
+  const isKept = before !== undefined && keepsVersions(turn, before);
   if (present !== undefined && isKept) {
     keep(turn, within, name, before.version, { ...present, version: present.value });
   }
@@ -304,7 +314,12 @@ export function writeKey(turn: TableTurn, within: string, name: string, content:
  * no former versions. Some locks show only by their flags.
  */
 export function isLock({ flags, hold }: Pick<ConfigVersion, 'flags' | 'hold'>): boolean {
-  return hold !== undefined && (hold.lockIndex > 0 || typeof flags === 'bigint');
+  return hold !== undefined && (hold.lockIndex > 0 || isLockFlags(flags));
+}
+
+/** Below 'exact-flags', all large flags counted as those of a lock. */
+function keepsVersions(turn: TableTurn, version: ConfigVersion): boolean {
+  return !isLock(version) && (typeof version.flags === 'number' || turn.allows('exact-flags'));
 }
 
 /** The scope of the keys that a session holds, by namespace and key. */
@@ -332,7 +347,7 @@ export function movedBytes(
     versions += value.length;
     if (value.length > largest) largest = value.length;
   }
-  if (kind === 'put') return present;
+  if (kind === 'put' || kind === 'put-exact') return present;
   return present + (kind === 'restore' ? largest : versions / 4);
 }
 
@@ -352,6 +367,11 @@ function contentOf(
     // Who writes a key of Consul's clients rarely knows of their flags.
     const flags = hold !== undefined && operation.flags === 0 ? (before?.flags ?? 0) : operation.flags;
     return { ...operation, flags, hold, isDeleted: false };
+  }
+  if (operation.kind === 'put-exact') {
+    // Only the record of a key with a hold has room for large flags.
+    const needed = typeof operation.flags === 'bigint' ? { leaseId: 0, lockIndex: 0 } : undefined;
+    return { ...operation, hold: hold ?? needed, isDeleted: false };
   }
   if (operation.kind === 'delete') return before && deletedKey;
   const { version } = operation;

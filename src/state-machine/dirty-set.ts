@@ -40,6 +40,11 @@ export class DirtySet {
     this.#currentBytes -= key.length + value.length;
   }
 
+  /** A copy of everything that is not released yet, frozen or not. */
+  all(): Map<string, Uint8Array | undefined> {
+    return new Map([...(this.#frozen ?? []), ...this.#current]);
+  }
+
   /** At most one frozen set at a time. */
   freeze(): { readonly changes: Changes; readonly bytes: number } {
     assert(this.#frozen === undefined, 'freeze while a frozen set is held');

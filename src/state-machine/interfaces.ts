@@ -150,6 +150,8 @@ export interface Registry {
   /** Changed since the last freeze. At most one frozen set at a time; release it when durable (on failure: crash). */
   freeze(): FrozenChanges;
   releaseFrozen(): void;
+  /** The changes that the store may lack as of `position`. Unlike `freeze`, it changes nothing. */
+  unflushed(): ReturnType<FrozenChanges['changes']>;
   /** Bytes of all keys and values that the state has on disk. */
   readonly storedBytes: number;
   /** Bytes of keys and values changed and not yet released. */

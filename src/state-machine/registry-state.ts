@@ -216,6 +216,13 @@ export class RegistryState implements Registry {
     };
   }
 
+  unflushed(): ReturnType<FrozenChanges['changes']> {
+    const changes = this.#records.dirty.all();
+    const meta = this.#encodeMeta();
+    if (Buffer.compare(meta, this.#metaFrozen) !== 0) changes.set(metaKey, meta);
+    return listed(changes);
+  }
+
   releaseFrozen(): void {
     this.#records.dirty.release();
   }

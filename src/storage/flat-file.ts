@@ -1,24 +1,29 @@
 /*
  * A copy of all records of a state in one file, which loads much faster than LevelDB. It lies in LevelDB's directory,
- * so it is removed with its state. Nothing depends on it, and it is never synced: checksums find a torn one.
+ * so it is removed with its state. It is never synced: checksums find a torn one.
  *
  *   file = magic(8) checksum(4) seal(32) block...        blocks: flat-blocks.ts
  *
  * The checksum is that of the last block. The seal is a SHA-256 of the checksum, the mark, and LevelDB's files as the
- * stop left them. Every opening of LevelDB changes its files, so a flat file is valid for one start only.
+ * stop left them. Every opening of LevelDB changes its files, so a flat file speeds up one start only.
+ *
+ * It is kept until LevelDB has been verified, since a corrupt LevelDB can be rebuilt from it (state-rebuild.ts). A
+ * second, small file holds the mark for that.
  */
 import { createHash } from 'node:crypto';
-import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
+import { type FileHandle, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { awaitPool } from '../base/system-pool.ts';
 import type { HeldRange } from '../state-machine/interfaces.ts';
 import { BlockPacker, blockBytesMax, blockBytesMin, blockHeadBytes, unpackRecords } from './flat-blocks.ts';
-import { encodeStateMark } from './state-mark.ts';
-import type { FlatState, StateChange, StateMark, TakePacked } from './state-store.ts';
+import { markKey, openValue, sealValue } from './state-envelope.ts';
+import { decodeStateMark, encodeStateMark } from './state-mark.ts';
+import type { FlatCopy, FlatState, StateChange, StateMark, TakePacked } from './state-store.ts';
 
 /** LevelDB, also that of older versions, ignores this name. */
 export const flatName = 'FLAT';
+export const flatMarkName = 'FLAT-MARK';
 
 const magic = Buffer.from('RCFLAT02');
 const sealAt = magic.length + 4;
@@ -57,6 +62,8 @@ export async function writeFlat(directory: string, source: FlatSource): Promise<
       const head = headOf(packer.checksum, source.mark, await describeLevelFiles(directory, goOn));
       await awaitPool(file.write(head, 0, head.length, 0));
     });
+    const mark = sealValue(markKey, encodeStateMark(source.mark));
+    await awaitPool(writeFile(join(directory, flatMarkName), mark, { mode: 0o600 }));
   } catch (error) {
     await removeFlat(directory);
     throw error;
@@ -73,13 +80,12 @@ function* packBatch(batch: readonly StateChange[], packer: BlockPacker): Iterabl
  */
 export async function findFlat(directory: string): Promise<(mark: StateMark) => FlatState | undefined> {
   try {
-    const head = await withFile(join(directory, flatName), 'r', (file) => readNext(file, Buffer.alloc(headBytes)));
+    const head = await readHead(directory);
     const checksum = head.readUInt32LE(magic.length);
     const files = await describeLevelFiles(directory, () => undefined);
     const flat: FlatState = {
       checksum,
       read: (add) => withFile(join(directory, flatName), 'r', (file) => readBlocks(file, checksum, add)),
-      remove: () => removeFlat(directory),
     };
     return (mark) => (head.equals(headOf(checksum, mark, files)) ? flat : undefined);
   } catch {
@@ -88,12 +94,38 @@ export async function findFlat(directory: string): Promise<(mark: StateMark) => 
   }
 }
 
-/** Never fails: a file that stays is not valid any more. */
-export async function removeFlat(directory: string): Promise<void> {
-  await awaitPool(rm(join(directory, flatName), { force: true })).catch(() => undefined);
+/** The flat file, whether or not its seal holds. Undefined if there is none of this format. */
+export async function findFlatCopy(directory: string): Promise<FlatCopy | undefined> {
+  const head = await readHead(directory).catch(() => undefined);
+  if (head?.length !== headBytes || !magic.equals(head.subarray(0, magic.length))) return undefined;
+  const checksum = head.readUInt32LE(magic.length);
+  const mark = await awaitPool(readFile(join(directory, flatMarkName)))
+    .then((sealed) => decodeStateMark(openValue(markKey, sealed, flatMarkName)))
+    .catch(() => undefined);
+  return {
+    mark,
+    read: (add, afterBlock) =>
+      withFile(join(directory, flatName), 'r', (file) => readBlocks(file, checksum, add, afterBlock)),
+  };
 }
 
-async function readBlocks(file: FileHandle, last: number, add: TakePacked): Promise<void> {
+function readHead(directory: string): Promise<Buffer> {
+  return withFile(join(directory, flatName), 'r', (file) => readNext(file, Buffer.alloc(headBytes)));
+}
+
+/** Never fails: a file that stays is not valid any more. */
+export async function removeFlat(directory: string): Promise<void> {
+  for (const name of [flatName, flatMarkName]) {
+    await awaitPool(rm(join(directory, name), { force: true })).catch(() => undefined);
+  }
+}
+
+async function readBlocks(
+  file: FileHandle,
+  last: number,
+  add: TakePacked,
+  afterBlock?: () => Promise<void>,
+): Promise<void> {
   // The pool reads the next block into one buffer, while this thread unpacks the other.
   let [buffer, other] = [Buffer.allocUnsafeSlow(blockBytesMin * 2), Buffer.allocUnsafeSlow(blockBytesMin * 2)];
   let checksum = 0;
@@ -112,8 +144,11 @@ async function readBlocks(file: FileHandle, last: number, add: TakePacked): Prom
   const first = await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes));
   for (let block = await readAfter(first.subarray(headBytes)); block !== undefined; ) {
     const reading = readAfter(block.nextHead);
+    // It may fail during `afterBlock`, before it is awaited.
+    reading.catch(() => undefined);
     try {
       unpackRecords(block.records, add);
+      await afterBlock?.();
     } finally {
       block = await reading;
     }

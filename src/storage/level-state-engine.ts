@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import type { Disk } from './disk.ts';
+import { findFlatCopy } from './flat-file.ts';
 import { LevelStagedState, LevelStateStore, type ThreadReader } from './level-state-store.ts';
 import type { StateEngine, UnsealedState } from './state-engine.ts';
-import type { StateStore } from './state-store.ts';
+import type { FlatCopy, StateStore } from './state-store.ts';
 
 export interface LevelStateEngineOptions {
   readonly disk: Disk;
@@ -29,6 +30,10 @@ export class LevelStateEngine implements StateEngine {
 
   open(path: string): Promise<StateStore> {
     return LevelStateStore.open(join(this.#root, path), this.#clock, this.#reader);
+  }
+
+  findCopy(path: string): Promise<FlatCopy | undefined> {
+    return findFlatCopy(join(this.#root, path));
   }
 
   create(path: string): Promise<UnsealedState> {

@@ -68,9 +68,7 @@ export class LevelStateStore implements StateStore {
     const database = await openLevel(path, 'existing');
     try {
       const mark = await readMark(database, path, undefined);
-      const flat = flatOf(mark);
-      if (flat === undefined) await removeFlat(path);
-      return new LevelStateStore(path, database, clock, mark, { flat, reader });
+      return new LevelStateStore(path, database, clock, mark, { flat: flatOf(mark), reader });
     } catch (error) {
       await database.close();
       throw error;
@@ -145,6 +143,10 @@ export class LevelStateStore implements StateStore {
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
+  }
+
+  removeFlat(): Promise<void> {
+    return removeFlat(this.#path);
   }
 
   closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {

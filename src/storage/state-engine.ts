@@ -1,4 +1,4 @@
-import type { StateChange, StateMark, StateStore } from './state-store.ts';
+import type { FlatCopy, StateChange, StateMark, StateStore } from './state-store.ts';
 
 /** How a state directory makes, opens and removes the single states in it: LevelDB, or its twin in memory. */
 export interface StateEngine {
@@ -9,6 +9,8 @@ export interface StateEngine {
    * @throws StorageError 'damaged' where its files, its mark or what LevelDB checks itself is missing or damaged.
    */
   open(path: string): Promise<StateStore>;
+  /** The flat file of a state, even if the state cannot be opened. */
+  findCopy?(path: string): Promise<FlatCopy | undefined>;
   /** Makes a new state; `path` must not exist. */
   create(path: string): Promise<UnsealedState>;
   /** Removes a state that is not open, with whatever lies in its directory; nothing where it does not exist. */

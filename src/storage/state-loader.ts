@@ -5,8 +5,6 @@ import type { StateMark, StateStore } from './state-store.ts';
 /** Pairs handed to the sink between two reads: with the slowest sink some 5 ms of work. */
 const loadBatchMax = 500;
 
-const whatToDo = 'It must not be served: start over from the log, or take a snapshot from another member';
-
 /** What a stored state is loaded into. Calls come in the order begin, add (in byte order of keys), finish. */
 export interface StateSink {
   begin(mark: StateMark): void;
@@ -45,7 +43,7 @@ export async function loadState(
     'damaged',
     'state',
     `the content of ${keys} keys at index ${mark.index}, revision ${mark.revision}, has the hash ${stateHash}, ` +
-      `but ${mark.stateHash} was stored with it. ${whatToDo}`,
+      `but ${mark.stateHash} was stored with it`,
   );
 }
 
@@ -63,7 +61,7 @@ function load<T>(key: string | undefined, step: () => T): T {
     if (error instanceof StorageError) throw error;
     const problem = error instanceof Error ? error.message : String(error);
     const what = key === undefined ? 'the end' : `key ${JSON.stringify(key)}`;
-    const text = `${what} does not go with the rest (${problem}): records were lost or changed. ${whatToDo}`;
+    const text = `${what} does not go with the rest (${problem}): records were lost or changed`;
     throw new StorageError('damaged', 'state', text, { cause: error });
   }
 }

@@ -41,6 +41,8 @@ export interface StateStore {
   close(): Promise<void>;
   /** The flat file of the last stop, if it is sealed for the state as it was opened. Only LevelDB has one. */
   readonly flat?: FlatState | undefined;
+  /** Removes the flat file, sealed or not. Call it only after the store has been verified. Never rejects. */
+  removeFlat?(): Promise<void>;
   /**
    * Hands out all records in byte order of keys, while another thread reads them. Nothing else may use the store
    * meanwhile. False: a thread does not pay, or it failed, or `add` threw.
@@ -65,8 +67,14 @@ export interface FlatState {
   readonly checksum: number;
   /** In byte order of keys. Rejects if the file is damaged. */
   read(add: TakePacked): Promise<void>;
-  /** Never rejects. */
-  remove(): Promise<void>;
+}
+
+/** A flat file as the source of a repair. Its state hash must still be verified. */
+export interface FlatCopy {
+  /** Undefined if it is missing or corrupt. */
+  readonly mark: StateMark | undefined;
+  /** As `FlatState.read`, but the bytes of a block stay valid until `afterBlock` resolves. */
+  read(add: TakePacked, afterBlock: () => Promise<void>): Promise<void>;
 }
 
 export interface StateSnapshot {

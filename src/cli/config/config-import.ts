@@ -6,6 +6,7 @@ import { keyError } from './config-errors.ts';
 import type { ImportFlags } from './config-files.ts';
 import { printableLine, valueText } from './config-text.ts';
 import { type CliContext, withAnswers } from '../context.ts';
+import { exactFlagsOf, keptFlagsOf } from './entry-flags.ts';
 import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import type { KeyFile } from './key-file.ts';
@@ -19,13 +20,13 @@ type Outcome = Imported['keys'][number]['outcome'];
 const namedMax = 10;
 
 /** What a key of the file does to the cluster. */
-interface Step {
+export interface Step {
   readonly outcome: Outcome;
   readonly before: ConfigEntry | undefined;
   readonly after: Extract<ConfigOperation, { readonly put: string }> & {
     readonly value: Uint8Array;
     readonly secret: boolean;
-    readonly flags: number;
+    readonly flags: number | bigint;
   };
 }
 
@@ -91,15 +92,17 @@ export async function presentOf(
 
 /** What the file does not say stays as it is. */
 export function stepOf({ flags, key, secret, value }: FileKey, before: ConfigEntry | undefined, isSecret?: true): Step {
+  const hasSameFlags = flags === undefined || flags === (before === undefined ? 0 : exactFlagsOf(before));
+  // The number 0 would keep them.
+  const clearsFlags = flags === 0 && before?.consulFlags !== undefined;
   const after = {
     put: key,
     value,
     secret: isSecret ?? secret ?? before?.secret ?? false,
-    flags: flags ?? before?.flags ?? 0,
+    flags: hasSameFlags ? keptFlagsOf(before) : clearsFlags ? 0n : flags,
   };
   if (before === undefined) return { outcome: 'created', before, after };
-  const isSame =
-    Buffer.compare(before.value, value) === 0 && before.secret === after.secret && before.flags === after.flags;
+  const isSame = Buffer.compare(before.value, value) === 0 && before.secret === after.secret && hasSameFlags;
   return { outcome: isSame ? 'unchanged' : 'changed', before, after };
 }
 
@@ -185,7 +188,7 @@ function stepLine({ after, before }: Step, reveal: boolean | undefined): string 
   const text = valueText({ value, text: Buffer.from(value).toString(), secret, deleted: false }, reveal);
   if (before === undefined) return printableLine(`+ ${key} = ${text}`);
   const secrecy = secret ? 'now secret' : 'no longer secret';
-  const attribute = secret === before.secret ? `flags ${flags}, was ${before.flags}` : secrecy;
+  const attribute = secret === before.secret ? `flags ${flags}, was ${exactFlagsOf(before)}` : secrecy;
   const isSameValue = Buffer.compare(before.value, value) === 0;
   return printableLine(`~ ${key} = ${text}  (${isSameValue ? attribute : `was ${valueText(before, reveal)}`})`);
 }

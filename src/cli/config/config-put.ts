@@ -1,6 +1,7 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigWritten, PutConfigOptions } from '../../client/config/config-types.ts';
+import { keptFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 export interface PutFlags {
@@ -31,7 +32,7 @@ export async function keepingPut(
     const options: PutConfigOptions = {
       namespace,
       checkSchema: schema,
-      flags: flags ?? present?.flags ?? 0,
+      flags: flags ?? keptFlagsOf(present),
       secret: secret ?? present?.secret ?? false,
       reason,
       ...(ifVersion === undefined ? seen(present) : { ifVersion }),

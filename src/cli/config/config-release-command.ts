@@ -10,6 +10,7 @@ import { nextOf } from './config-shares.ts';
 import { givenValue, type ValueFlags } from './config-value.ts';
 import { noSchemaText, tellWritten, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
+import { keptFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { shownWord } from '../output/shell-word.ts';
 import { parseInteger } from '../values.ts';
@@ -150,7 +151,7 @@ async function promoted(
       namespace,
       compare: { [key]: present?.version ?? 0, [next.key]: next.version },
       // The flags of the other key are its share.
-      then: [{ put: key, value, secret, flags: present?.flags ?? 0 }, { delete: next.key }],
+      then: [{ put: key, value, secret, flags: keptFlagsOf(present) }, { delete: next.key }],
       // It was checked when the release began.
       checkSchema: false,
       reason: reason ?? (next.reason === '' ? `released to ${next.flags} % before` : next.reason),

@@ -2,6 +2,7 @@ import { Document, Pair, Scalar, YAMLMap } from 'yaml';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { isText } from './config-text.ts';
 import { envValue } from './env-text.ts';
+import { exactFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type KeyFormat, valueMarks } from './key-file.ts';
 
@@ -33,10 +34,11 @@ function needsMarks({ flags, secret, value }: ConfigEntry): boolean {
 
 function marked(entry: ConfigEntry): Readonly<Record<string, string | number | boolean>> {
   const { base64, flags, secret, value } = valueMarks;
+  const exact = exactFlagsOf(entry);
   return {
     ...(isText(entry.value) ? { [value]: entry.text } : { [base64]: Buffer.from(entry.value).toString('base64') }),
     ...(entry.secret ? { [secret]: true } : {}),
-    ...(entry.flags === 0 ? {} : { [flags]: entry.flags }),
+    ...(entry.flags === 0 ? {} : { [flags]: typeof exact === 'bigint' ? String(exact) : exact }),
   };
 }
 

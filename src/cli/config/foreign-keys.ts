@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { FileProblem } from '../../base/file-text.ts';
+import { isLockFlags } from '../../base/key-flags.ts';
 import type { Path, YamlDocument } from '../../base/yaml-text.ts';
 import { bytesOf, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';
@@ -9,9 +10,6 @@ import { counted } from '../output/render.ts';
 
 type Tell = (path: Path, text: string) => void;
 type Item = Readonly<Record<string, unknown>>;
-
-/** With these, Consul marks keys that processes hold as locks and semaphores. */
-const lockFlags = ['3304740253564472344', '16210313421097356768'];
 
 /** Undefined: the document is no such export. */
 export function exportedKeys(document: YamlDocument, tell: Tell, notes: string[]): PlacedKey[] | undefined {
@@ -45,7 +43,7 @@ function consulItem(item: unknown): ConsulItem | undefined {
 }
 
 function keysOfConsul(document: YamlDocument, items: readonly ConsulItem[], tell: Tell, notes: string[]): PlacedKey[] {
-  const isLock = ({ flags }: ConsulItem): boolean => lockFlags.includes(String(flags));
+  const isLock = ({ flags }: ConsulItem): boolean => isLockFlags(flagsOf(flags) ?? 0);
   // Consul's page makes a folder as an empty key. Programs cannot use it: it is no name of a file or variable.
   const isFolder = ({ key, value }: ConsulItem): boolean => value === '' && String(key).endsWith('/');
   const locks = items.filter(isLock).length;
@@ -59,7 +57,7 @@ function keysOfConsul(document: YamlDocument, items: readonly ConsulItem[], tell
     const flags = flagsOf(item.flags);
     if (typeof key !== 'string') tell([i], 'has a key that is no text');
     else if (value === undefined) tell([i, 'value'], `of ${key} is no base64`);
-    else if (flags === undefined) tell([i, 'flags'], `of ${key} is no whole number below 2^53`);
+    else if (flags === undefined) tell([i, 'flags'], `of ${key} must be a whole number below 2^64`);
     else return [{ key, value, flags, problem: (text: string): FileProblem => document.problem([i, 'key'], text) }];
     return [];
   });

@@ -131,7 +131,7 @@ function markedValue(
     tell([...path, secret], 'write true or false');
   }
   const number = flagsOf(marked[flags] ?? '0');
-  if (number === undefined) tell([...path, flags], 'write a whole number below 2^53');
+  if (number === undefined) tell([...path, flags], 'write a whole number below 2^64');
   if (bytes === undefined || number === undefined) return undefined;
   return {
     value: bytes,

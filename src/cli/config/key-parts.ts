@@ -1,4 +1,6 @@
 import type { FileProblem } from '../../base/file-text.ts';
+import { flagsMax } from '../../base/key-flags.ts';
+import type { Uint64 } from '../../base/wire-writer.ts';
 
 /** A key as a file declares it. */
 export interface FileKey {
@@ -6,7 +8,7 @@ export interface FileKey {
   readonly value: Uint8Array;
   /** Undefined: the file does not say it. */
   readonly secret?: boolean | undefined;
-  readonly flags?: number | undefined;
+  readonly flags?: Uint64 | undefined;
 }
 
 /** The same with its place, which is looked up only for a problem. */
@@ -26,7 +28,7 @@ export function bytesOf(value: unknown): Uint8Array | undefined {
 }
 
 /** A number as it is written; undefined: it would change. */
-export function flagsOf(value: unknown): number | undefined {
-  const number = typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : Number.NaN;
-  return Number.isSafeInteger(number) ? number : undefined;
+export function flagsOf(value: unknown): Uint64 | undefined {
+  if (typeof value !== 'string' || !/^\d{1,20}$/.test(value) || BigInt(value) > flagsMax) return undefined;
+  return Number.isSafeInteger(Number(value)) ? Number(value) : BigInt(value);
 }

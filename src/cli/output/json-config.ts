@@ -14,6 +14,10 @@ const keyVersion = part('key-version', {
   deleted: flag('the key was deleted by this version'),
   lock: flag('clients of Consul lock with the key, so it is no setting').optional(),
   flags: count('a number for programs, as Consul has it'),
+  consulFlags: text(
+    'the exact flags in decimal, if a client of Consul has set them or they exceed 2^53 - 1',
+  ).optional(),
+  held: flag('only with `lock`: a session holds the key').optional(),
   version: count('rises by one with each change'),
   createRevision: count('revision that created the key; 0: not known any more'),
   modifyRevision: count('revision of this version'),

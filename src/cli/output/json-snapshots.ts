@@ -20,9 +20,15 @@ const change = part('restored-record', {
   namespace: text('its namespace'),
   name: text('the key, or `SERVICE/ID`'),
   outcome: z
-    .enum(['added', 'changed', 'kept', 'refused'])
-    .describe('`kept`: a running process has registered the instance, and keeps it'),
-  problem: text('why the cluster refused it, otherwise empty'),
+    .enum(['added', 'changed', 'kept', 'skipped', 'refused'])
+    .describe('`kept`: a running process has registered the instance, and keeps it; `skipped`: a lock in use'),
+  problem: text('why it was skipped or refused, otherwise empty'),
+});
+
+const leased = part('leased-service', {
+  namespace: text('its namespace'),
+  service: text('its name'),
+  instances: count('leased instances in the backup, which only their programs can register again'),
 });
 
 const place = {
@@ -49,6 +55,8 @@ export const snapshotDocuments = {
     changed: count('records that were different'),
     unchanged: count('records that were the same'),
     kept: count('instances that were left to running processes'),
+    skipped: count('keys that were left out, since they are or were in use as locks'),
+    leased: list(leased, 'services whose leased instances were left out'),
     refused: count('records that the cluster refused'),
     changes: list(change, 'all but the unchanged ones'),
   }),

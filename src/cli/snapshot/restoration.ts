@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { semaphoreFlags } from '../../base/key-flags.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
+import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { fromView } from '../../client/convert.ts';
 import type { Instance, InstanceInput } from '../../client/types.ts';
 import { rollcall } from '../../gen/rollcall.js';
@@ -9,10 +11,11 @@ import { parseKey } from '../../state-machine/keys.ts';
 import { putValueOf } from '../../state-machine/table-store.ts';
 import { metaOf } from '../../state-machine/view-codec.ts';
 import type { StateChange } from '../../storage/state-store.ts';
-import { batchesOf, presentOf, stepOf, writeKeys } from '../config/config-import.ts';
+import { batchesOf, presentOf, type Step as KeyStep, stepOf, writeKeys } from '../config/config-import.ts';
+import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import type { Step } from './restore-plan.ts';
+import type { LeasedService, Step } from './restore-plan.ts';
 
 /** What is compared and written at once. */
 const bounds = {
@@ -45,10 +48,18 @@ interface RegisteredService {
   readonly registered: ReadonlyMap<string, Instance>;
 }
 
+interface SavedKey extends FileKey {
+  readonly isLock: boolean;
+}
+
+const keyOutcomes = { created: 'added', changed: 'changed', unchanged: 'unchanged' } as const;
+
 /** Writes what is missing or different in a running cluster, some hundred records at a time. */
 export class Restoration {
+  /** The instances that were left out, since they belong to a lease. */
+  readonly leased: LeasedService[] = [];
   readonly #options: RestorationOptions;
-  #keys: FileKey[] = [];
+  #keys: SavedKey[] = [];
   #keysOf = '';
   #instances: Instance[] = [];
   #instanceBytes = 0;
@@ -68,7 +79,7 @@ export class Restoration {
       const { namespace, service } = parsed.name;
       if (services === undefined || !service.startsWith(services) || namespace !== (wanted ?? namespace))
         return undefined;
-      return metaOf(value).leaseId === 0 ? this.#takeInstance(value) : undefined;
+      return metaOf(value).leaseId === 0 ? this.#takeInstance(value) : this.#countLeased(namespace, service);
     }
     if (parsed.kind !== 'table-record' || parsed.table !== configTableName || !parsed.scope.startsWith('=')) {
       return undefined;
@@ -76,9 +87,12 @@ export class Restoration {
     const namespace = parsed.scope.slice(1);
     if (keys === undefined || !parsed.id.startsWith(keys) || namespace !== (wanted ?? namespace)) return undefined;
     const version = configVersionOf(putValueOf(value));
-    if (isLock(version)) return undefined;
+    if ((version.hold?.leaseId ?? 0) !== 0) {
+      const problem = 'a session held it at the time of the backup';
+      return this.#options.onStep({ kind: 'key', namespace, name: parsed.id, outcome: 'skipped', problem }, undefined);
+    }
     const { flags, isSecret: secret, value: content } = version;
-    return this.#takeKey(namespace, { key: parsed.id, value: content, flags: Number(flags), secret });
+    return this.#takeKey(namespace, { key: parsed.id, value: content, flags, secret, isLock: isLock(version) });
   }
 
   async finish(): Promise<void> {
@@ -86,10 +100,16 @@ export class Restoration {
     await this.#writeKeys();
   }
 
-  async #takeKey(namespace: string, key: FileKey): Promise<void> {
+  async #takeKey(namespace: string, key: SavedKey): Promise<void> {
     if (this.#keys.length === bounds.keysMax || namespace !== this.#keysOf) await this.#writeKeys();
     this.#keysOf = namespace;
     this.#keys.push(key);
+  }
+
+  #countLeased(namespace: string, service: string): void {
+    const last = this.leased.at(-1);
+    const counted = last?.namespace === namespace && last.service === service ? this.leased.pop() : undefined;
+    this.leased.push({ namespace, service, instances: (counted?.instances ?? 0) + 1 });
   }
 
   #takeInstance(view: Uint8Array): void | Promise<void> {
@@ -105,12 +125,17 @@ export class Restoration {
     this.#keys = [];
     if (keys.length === 0) return;
     const present = await presentOf(client, namespace, keys);
-    const steps = keys.map((key) => stepOf(key, present.get(key.key)));
+    const steps: KeyStep[] = [];
+    for (const key of keys) {
+      const step = stepOf(key, present.get(key.key));
+      if (step.outcome !== 'unchanged' && (key.isLock || step.before?.lock === true))
+        await this.#writeLock(namespace, step);
+      else steps.push(step);
+    }
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
-    const outcomes = { created: 'added', changed: 'changed', unchanged: 'unchanged' } as const;
     const tell = async (some: typeof steps, refusals?: Refusals<(typeof steps)[number]>): Promise<void> => {
       for (const step of some) {
-        const record = { kind: 'key', namespace, name: step.after.put, outcome: outcomes[step.outcome] } as const;
+        const record = { kind: 'key', namespace, name: step.after.put, outcome: keyOutcomes[step.outcome] } as const;
         await onStep(record, refusals?.get(step));
       }
     };
@@ -122,6 +147,19 @@ export class Restoration {
       };
       await tell(batch, dryRun ? undefined : await refusalsOf(batch, write));
     }
+  }
+
+  /** Overwriting a lock that is in use could give it a second holder, so the write is conditional. */
+  async #writeLock(namespace: string, { after, before, outcome }: KeyStep): Promise<void> {
+    const { client, dryRun, onStep, reason } = this.#options;
+    let problem = before === undefined ? '' : lockProblemOf(before);
+    const refusals = await refusalsOf(dryRun || problem !== '' ? [] : [after], async (then) => {
+      const compare = { [after.put]: before?.version ?? 0 };
+      const { succeeded } = await client.config.txn({ namespace, compare, then, checkSchema: false, reason });
+      if (!succeeded) problem = 'it is a lock, and changed during the restore';
+    });
+    const step = { kind: 'key', namespace, name: after.put, problem } as const;
+    await onStep({ ...step, outcome: problem === '' ? keyOutcomes[outcome] : 'skipped' }, refusals.get(after));
   }
 
   async #writeInstances(): Promise<void> {
@@ -173,6 +211,14 @@ export class Restoration {
     const { instances } = await this.#options.client.discover({ namespace, service });
     return { name, registered: new Map(instances.map((each) => [nameOf(each), each])) };
   }
+}
+
+/** Why the present key must not be overwritten; '' if it may. */
+function lockProblemOf(present: ConfigEntry): string {
+  if (present.lock !== true) return '';
+  if (present.held === undefined) return 'it is a lock, and this member is too old to say whether it is held';
+  if (present.held) return 'a session holds it now';
+  return exactFlagsOf(present) === semaphoreFlags ? 'it lists the current holders of a semaphore' : '';
 }
 
 type Refusals<T> = ReadonlyMap<T, CliError>;

@@ -3,7 +3,7 @@ import { type CliContext, withAnswers } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
 import type { RestoreForm } from './restore-command.ts';
-import type { Change, Step } from './restore-plan.ts';
+import type { Change, LeasedService, Step } from './restore-plan.ts';
 import { chunksOf } from './snapshot-file.ts';
 
 interface Flags {
@@ -12,6 +12,9 @@ interface Flags {
   readonly dryRun?: true;
   readonly reason?: string;
 }
+
+const neverRestored =
+  'note: --into-running never restores sessions, locks, drains, routes, other clusters, access rules, tokens or history';
 
 /** Settings and persistent instances go into a cluster that serves, by the writes that anybody could send. */
 export const intoRunning: RestoreForm = {
@@ -37,28 +40,41 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   const { head } = await contentOf(chunksOf(file, context), file);
   const dryRun = flags.dryRun === true;
   const changes: Change[] = [];
-  const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, refused: 0 };
+  const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, skipped: 0, refused: 0 };
   let firstRefusal: CliError | undefined;
   const onStep = async (step: Step, refusal: CliError | undefined): Promise<void> => {
     const outcome = refusal === undefined ? step.outcome : 'refused';
     firstRefusal ??= refusal;
     counts[outcome] += 1;
     if (outcome === 'unchanged') return;
-    const change: Change = { ...step, outcome, problem: refusal?.message ?? '' };
+    const change: Change = { ...step, outcome, problem: refusal?.message ?? step.problem ?? '' };
     if (output.format === 'json') changes.push(change);
     else await output.lines([lineOf(change)]);
   };
-  const tell = async (): Promise<void> => {
+  const tell = async (leased: LeasedService[]): Promise<void> => {
     const { clusterId, revision } = head;
     if (output.format === 'json') {
-      return output.json('rollcall.snapshot-restore.v1', { file, clusterId, revision, dryRun, ...counts, changes });
+      return output.json('rollcall.snapshot-restore.v1', {
+        file,
+        clusterId,
+        revision,
+        dryRun,
+        ...counts,
+        leased,
+        changes,
+      });
     }
     const would = dryRun ? 'would be ' : '';
-    const { added, changed, kept, unchanged } = counts;
+    const { added, changed, kept, skipped, unchanged } = counts;
     output.message(`${added} ${would}added, ${changed} ${would}changed, ${unchanged} unchanged`);
     if (kept > 0) output.message(`${counted(kept, 'instance')} left to the processes that have registered them`);
+    if (skipped > 0) output.message(`${counted(skipped, 'key')} skipped: see the lines that begin with !`);
+    for (const { instances, namespace, service } of leased) {
+      output.message(`not restored: ${counted(instances, 'leased instance')} of ${namespace}/${service}`);
+    }
+    if (flags.keys === undefined && flags.services === undefined) output.message(neverRestored);
   };
-  await withAnswers(context, async (client) => {
+  const leftOut = await withAnswers(context, async (client) => {
     const restoration = new Restoration({
       client,
       dryRun,
@@ -72,15 +88,16 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     try {
       await eachPair(chunksOf(file, context), file, (pair) => restoration.take(pair));
       await restoration.finish();
+      return restoration.leased;
     } catch (error) {
       if (counts.added + counts.changed > 0 && !dryRun) {
-        await tell();
+        await tell(restoration.leased);
         output.message('note: the same command restores the rest');
       }
       throw error;
     }
   });
-  await tell();
+  await tell(leftOut);
   if (firstRefusal === undefined) return;
   const hint = 'the lines that begin with ! say why; restore the rest with --keys or --services';
   throw new CliError(
@@ -91,10 +108,16 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   );
 }
 
-const signs: Readonly<Record<Change['outcome'], string>> = { added: '+', changed: '~', kept: '!', refused: '!' };
+const signs: Readonly<Record<Change['outcome'], string>> = {
+  added: '+',
+  changed: '~',
+  kept: '!',
+  skipped: '!',
+  refused: '!',
+};
 
 /** `+ key default/web/timeout` */
 function lineOf({ kind, name, namespace, outcome, problem }: Change): string {
-  const note = outcome === 'kept' ? 'left: a running process has registered it' : problem && `refused: ${problem}`;
+  const note = outcome === 'kept' ? 'left: a running process has registered it' : problem && `${outcome}: ${problem}`;
   return printable(`${signs[outcome]} ${kind} ${namespace}/${name}${note === '' ? '' : `  ${note}`}`);
 }

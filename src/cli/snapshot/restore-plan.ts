@@ -6,4 +6,8 @@ export type Change = JsonFields<'rollcall.snapshot-restore.v1'>['changes'][numbe
 /** What a record of the backup means for the cluster. */
 export interface Step extends Omit<Change, 'outcome' | 'problem'> {
   readonly outcome: Exclude<Change['outcome'], 'refused'> | 'unchanged';
+  /** Why it is skipped. */
+  readonly problem?: string;
 }
+
+export type LeasedService = JsonFields<'rollcall.snapshot-restore.v1'>['leased'][number];

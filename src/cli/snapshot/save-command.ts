@@ -15,7 +15,13 @@ const examples = `
 Examples:
   rollcall snapshot save backup.rollcall
   rollcall snapshot save "rollcall-$(date +%F).rollcall"
+  rollcall snapshot save backup.rollcall --stale
   rollcall snapshot save - | ssh backups 'cat > rollcall.rollcall'`;
+
+interface Flags {
+  readonly force?: true;
+  readonly stale?: true;
+}
 
 export function addSaveCommand(snapshot: Command, io: CliIo): void {
   snapshot
@@ -28,15 +34,17 @@ export function addSaveCommand(snapshot: Command, io: CliIo): void {
     )
     .argument('<file>', 'the new file, - for standard output')
     .option('--force', 'replace a file of this name')
+    .option('--stale', 'save the state of one member, even without a leader; it may lack the latest writes')
     .addHelpText('after', examples)
-    .action(async (file: string, { force }: { readonly force?: true }, command: Command) => {
+    .action(async (file: string, flags: Flags, command: Command) => {
       const context = contextOf(command, io);
-      if (file === '-') await saveToOutput(context);
-      else await saveToFile(context, file, force === true);
+      if (file === '-') await saveToOutput(context, flags);
+      else await saveToFile(context, file, flags);
     });
 }
 
-async function saveToFile(context: CliContext, file: string, replaces: boolean): Promise<void> {
+async function saveToFile(context: CliContext, file: string, flags: Flags): Promise<void> {
+  const replaces = flags.force === true;
   const path = resolve(context.io.workingDirectory, file);
   await checkPlace(path, file, replaces);
   const content = await withAnswers(context, async (client) => {
@@ -46,7 +54,7 @@ async function saveToFile(context: CliContext, file: string, replaces: boolean):
       },
     );
     try {
-      const saved = await save(context, client, file, (bytes) => target.write(bytes));
+      const saved = await save(context, client, { file, ...flags }, (bytes) => target.write(bytes));
       await target.finish(replaces).catch((error: unknown) => {
         throw (error as NodeJS.ErrnoException).code === 'EEXIST' ? fileExists(file) : error;
       });
@@ -58,15 +66,17 @@ async function saveToFile(context: CliContext, file: string, replaces: boolean):
   await tellContent(context.output, file, content, `saved ${formatBytes(content.bytes)} to ${file}`);
 }
 
-async function saveToOutput(context: CliContext): Promise<void> {
+async function saveToOutput(context: CliContext, flags: Flags): Promise<void> {
   const { io, output } = context;
   if (output.isTerminal) {
     const hint = 'name a file, or send the output into a file or another program';
-    throw new CliError(exitCodes.usage, 'a backup is not text for a terminal', hint, { field: 'file' });
+    throw new CliError(exitCodes.usage, 'cannot write a binary backup to a terminal', hint, { field: 'file' });
   }
   const gone = io.readerGone();
   try {
-    await withAnswers(context, (client) => save(context, client, 'the backup', (bytes) => output.data(bytes), gone));
+    await withAnswers(context, (client) =>
+      save(context, client, { file: 'the backup', ...flags }, (bytes) => output.data(bytes), gone),
+    );
   } catch (error) {
     // The reader of the output has gone: no failure, as with every command.
     if (!gone.aborted) throw error;
@@ -77,7 +87,7 @@ async function saveToOutput(context: CliContext): Promise<void> {
 async function save(
   { io, output }: CliContext,
   client: RollcallClient,
-  file: string,
+  { file, stale }: Flags & { readonly file: string },
   write: (bytes: Uint8Array) => Promise<void>,
   gone?: AbortSignal,
 ): Promise<SnapshotContent> {
@@ -85,18 +95,18 @@ async function save(
   const { contentOf } = await import('./snapshot-content.ts');
   const signals = [io.interrupted(), ...(gone === undefined ? [] : [gone])];
   const progress = new ProgressLine(io.stderr, output.format === 'table');
+  const options = { consistency: stale === true ? 'stale' : 'linearizable', signal: AbortSignal.any(signals) } as const;
   async function* written(): AsyncGenerator<Uint8Array, void, undefined> {
-    for await (const { data, expectedBytes } of client.cluster.backup({ signal: AbortSignal.any(signals) })) {
+    for await (const { data, expectedBytes } of client.cluster.backup(options)) {
       await write(data);
       progress.add(data.length, expectedBytes);
       yield data;
     }
   }
-  try {
-    return await contentOf(written(), file);
-  } finally {
-    progress.end();
-  }
+  const content = await contentOf(written(), file).finally(() => progress.end());
+  if (stale === true)
+    output.message(`note: this is the state of member ${content.head.memberId}, which may lack the latest writes`);
+  return content;
 }
 
 async function checkPlace(path: string, file: string, replaces: boolean): Promise<void> {

@@ -12,7 +12,7 @@ import { asBuffer, methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
 import { clientLimits } from '../limits.ts';
 import type { CallOptions } from '../types.ts';
-import type { BackupPart } from './cluster-types.ts';
+import type { BackupOptions, BackupPart } from './cluster-types.ts';
 
 const { BackupRequest, BackupResponse } = rollcall.v1;
 
@@ -35,8 +35,8 @@ export class Backups {
   }
 
   /** Asks one member after the other until one begins. What has begun is not repeated: the caller has a part of it. */
-  async *read(options: CallOptions): AsyncGenerator<BackupPart, void, undefined> {
-    checkArguments.callOptions('', options);
+  async *read(options: BackupOptions): AsyncGenerator<BackupPart, void, undefined> {
+    checkArguments.backup('', options);
     const ended = AbortSignal.any([this.#closed.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     const { callTimeoutMs, clock, failFast, onRetry, pool, random } = this.#options;
     const startMs = clock.monotonicMs();
@@ -46,7 +46,7 @@ export class Backups {
       const member = pool.current;
       let hasBegun = false;
       try {
-        for await (const part of partsOf(member, clock, ended)) {
+        for await (const part of partsOf(member, options.consistency === 'stale', clock, ended)) {
           hasBegun = true;
           yield part;
         }
@@ -79,6 +79,7 @@ export class Backups {
 /** One stream. The member makes the next part once this one was taken. */
 async function* partsOf(
   member: PooledMember,
+  stale: boolean,
   clock: Clock,
   ended: AbortSignal,
 ): AsyncGenerator<BackupPart, void, undefined> {
@@ -111,7 +112,7 @@ async function* partsOf(
     isGood = code === status.OK;
     if (isGood && isRead) end('complete');
   });
-  stream.write(asBuffer(BackupRequest.encode({}).finish()));
+  stream.write(asBuffer(BackupRequest.encode({ stale }).finish()));
   stream.end();
   try {
     for (;;) {

@@ -2,6 +2,7 @@ import { fromMembership } from '../convert.ts';
 import { checkArguments } from '../arguments.ts';
 import type {
   AddMemberOptions,
+  BackupOptions,
   BackupPart,
   CallOptions,
   ChangeMemberOptions,
@@ -24,10 +25,10 @@ const read: CallKind = { write: false };
  */
 export class ClusterOrders {
   readonly #send: SendOrder;
-  readonly #backup: (options: CallOptions) => AsyncGenerator<BackupPart, void, undefined>;
+  readonly #backup: (options: BackupOptions) => AsyncGenerator<BackupPart, void, undefined>;
 
   /** @internal */
-  constructor(send: SendOrder, backup: (options: CallOptions) => AsyncGenerator<BackupPart, void, undefined>) {
+  constructor(send: SendOrder, backup: (options: BackupOptions) => AsyncGenerator<BackupPart, void, undefined>) {
     this.#send = send;
     this.#backup = backup;
   }
@@ -81,7 +82,7 @@ export class ClusterOrders {
    * Reads a backup with everything acknowledged before the call. The member waits for a slow reader, but not for one
    * that takes nothing for 30 seconds. A backup is complete only if the last part came without an error.
    */
-  backup(options: CallOptions = {}): AsyncGenerator<BackupPart, void, undefined> {
+  backup(options: BackupOptions = {}): AsyncGenerator<BackupPart, void, undefined> {
     return this.#backup(options);
   }
 }

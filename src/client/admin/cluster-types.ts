@@ -1,4 +1,4 @@
-import type { CallOptions } from '../types.ts';
+import type { CallOptions, Consistency } from '../types.ts';
 
 export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | 'unrecognised';
 
@@ -111,4 +111,9 @@ export interface ChangeMemberOptions extends CallOptions {
 export interface ReplaceMemberOptions extends ChangeMemberOptions {
   /** The learner that takes the place of `memberId`. */
   readonly byMemberId: string;
+}
+
+export interface BackupOptions extends CallOptions {
+  /** Default `linearizable`. A `stale` backup needs no leader, but may lack acknowledged writes. */
+  readonly consistency?: Consistency | undefined;
 }

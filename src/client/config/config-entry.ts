@@ -4,7 +4,14 @@ import type { ConfigEntry } from './config-types.ts';
 
 /** @internal */
 export function fromEntry(entry: rollcall.v1.ConfigEntry.$Properties): ConfigEntry {
-  const { key, value, ...facts } = fieldsOf(rollcall.v1.ConfigEntry, entry);
+  const { consulFlags, held, key, value, ...facts } = fieldsOf(rollcall.v1.ConfigEntry, entry);
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('utf8');
-  return { key, value, text, ...facts };
+  return {
+    key,
+    value,
+    text,
+    ...facts,
+    ...(typeof consulFlags === 'string' ? { consulFlags } : {}),
+    ...(typeof held === 'boolean' ? { held } : {}),
+  };
 }

@@ -205,7 +205,11 @@ export class ConfigOrders {
 function toOperation(operation: types.ConfigOperation): rollcall.v1.ConfigOperation.$Properties {
   if ('delete' in operation) return { key: operation.delete, delete: true };
   const { flags = 0, put, secret = false, value } = operation;
-  return withWholeNumbers({ key: put, value: toBytes(value), flags, secret });
+  const written = { key: put, value: toBytes(value), secret };
+  if (typeof flags !== 'bigint') return withWholeNumbers({ flags, ...written });
+  // protobufjs writes two halves exactly, but its generated types know only numbers.
+  const halves = { low: Number(flags & 0xffff_ffffn), high: Number(flags >> 32n) };
+  return { flags: halves as unknown as number, exactFlags: true, ...written };
 }
 
 function newValueOf(operation: types.ConfigOperation): NewValue[] {

@@ -7,8 +7,10 @@ export interface ConfigEntry {
   readonly value: Uint8Array;
   /** The value as text in UTF-8. */
   readonly text: string;
-  /** For programs; Rollcall does not use it. */
+  /** For programs; Rollcall does not use it. Rounded above 2^53 - 1. */
   readonly flags: number;
+  /** The exact flags in decimal, if a client of Consul has set them or they exceed 2^53 - 1. */
+  readonly consulFlags?: string;
   /** Rises by one with each change. */
   readonly version: number;
   readonly createRevision: number;
@@ -24,6 +26,8 @@ export interface ConfigEntry {
   readonly deleted: boolean;
   /** Clients of Consul lock with the key. It is no setting, and keeps no former versions. */
   readonly lock?: boolean;
+  /** Only with `lock`: whether a session holds the key. */
+  readonly held?: boolean;
 }
 
 export interface ConfigFound {
@@ -96,7 +100,8 @@ export type ConfigOperation =
   | {
       readonly put: string;
       readonly value: string | Uint8Array;
-      readonly flags?: number | undefined;
+      /** The number 0 keeps `consulFlags`. A bigint is stored as it is, up to 2^64 - 1; that needs feature level 9. */
+      readonly flags?: number | bigint | undefined;
       readonly secret?: boolean | undefined;
     }
   | { readonly delete: string };

@@ -17,7 +17,7 @@ export interface FlusherOptions {
   readonly log: Pick<ConsensusPort, 'durableIndex' | 'keptBytes' | 'compactable' | 'compact'>;
   /** How long changes are collected before they are written. */
   readonly flushIntervalMs: number;
-  /** A member that gets a snapshot still needs the entries after this index. Infinity if there is none. */
+  /** A snapshot in transfer, or a kept flat file, needs the entries after this index. Otherwise Infinity. */
   readonly neededFrom: () => number;
   /** Bytes of log kept for slow followers. The log is compacted when it has twice as many. */
   readonly logKeepBytes: number;

@@ -3,6 +3,7 @@ import type { Registry } from '../../state-machine/interfaces.ts';
 import type { ApplyOutcome } from '../../state-machine/types.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { baseOf } from '../recovery.ts';
+import { unverifiedIndex } from '../flat-start.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { Flusher } from './flusher.ts';
 import type { FullDisk } from './full-disk.ts';
@@ -72,6 +73,10 @@ export class ReplicatedState {
     });
   }
 
+  get lastApplied(): LogBase {
+    return this.#applied;
+  }
+
   /** Another object after a snapshot. */
   get registry(): Registry {
     return this.#registry;
@@ -134,7 +139,11 @@ export class ReplicatedState {
         return fullDisk.logKeepBytes(logKeepBytes);
       },
       log: consensus,
-      neededFrom: () => this.snapshots.neededFrom,
+      neededFrom: () =>
+        Math.min(
+          this.snapshots.neededFrom,
+          unverifiedIndex(recovered.unchecked, recovered.directory.store) ?? Infinity,
+        ),
       applied: () => this.#applied,
       onFlushed: (index, keys, ms) => {
         observer.event({ kind: 'flushed', index, keys, ms });

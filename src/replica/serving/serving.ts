@@ -9,7 +9,7 @@ import type { ConsensusPort, ConsensusStart } from '../consensus/consensus-port.
 import { Duties, type DutyParts } from '../duty.ts';
 import { weightOf } from '../entry-weight.ts';
 import type { ReplicaEvent } from '../events.ts';
-import { checkFlat, leaveFlat } from '../flat-start.ts';
+import { checkFlat, leaveFlat, unverifiedIndex } from '../flat-start.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { LeaseService, renewAt, unavailable } from '../leases/lease-service.ts';
 import { heldKeys, heldLocks, LockReleases } from '../leases/lock-releases.ts';
@@ -89,6 +89,7 @@ export class Serving {
       assertServing: () => this.assertServing(),
       barrier: () => this.readBarrier(),
       flush: () => this.state.flusher.flushNow(),
+      applied: () => this.state.lastApplied,
       onFatal: (error) => this.onFatal(error),
     });
     this.leases = this.#makeLeases();
@@ -252,6 +253,7 @@ export class Serving {
       await this.state.flusher.stop();
       const { clock, recovered, storage } = this.#options;
       if (this.#fenced || this.state.restore.isOpen) return;
+      if (unverifiedIndex(recovered.unchecked, recovered.directory.store) !== undefined) return;
       const isLate = (): boolean => clock.monotonicMs() >= flatEndMs;
       await leaveFlat(this.state.registry, recovered.directory.store, storage.space, isLate);
     } finally {
@@ -320,7 +322,7 @@ export class Serving {
     const kind = error instanceof StorageError ? error.kind : undefined;
     // A stop or a snapshot has closed the store.
     if (this.#stopped || kind === 'refused' || recovered.directory.store !== recovered.unchecked?.store) return;
-    // The only voter ends. Its next start reads the store, and repairs it from the log if it can.
+    // The only voter ends. Its next start reads the store, and repairs it from the flat file or the log.
     if (kind !== 'damaged' || this.orders.voters.every((id) => id === memberId)) this.onFatal(error);
     else {
       const event = { kind: 'state-lost', from: 'leader', problem: (error as StorageError).message } as const;

@@ -1,8 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError, StorageError } from '../../base/errors.ts';
-import type { MemberId } from '../../raft/types.ts';
+import type { LogBase, MemberId } from '../../raft/types.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import { type BackupHead, encodeBackup } from '../../storage/backup-file.ts';
+import { isWithoutRoom } from '../../storage/disk-space.ts';
+import { withChanges } from '../../storage/snapshot-overlay.ts';
 import { encodeSnapshot } from '../../storage/snapshot-stream.ts';
 import type { StateDirectory, StateSnapshot } from '../../storage/state-store.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
@@ -10,9 +12,6 @@ import type { BackupPart } from '../types.ts';
 
 /** While one is read, the store cannot remove old files. */
 const backupsMax = 2;
-/** How long the disk of this member may be behind the cluster. */
-const flushMsMax = 10_000;
-const flushPauseMs = 20;
 /**
  * Calls need the same processors: a backup rests after each part for a multiple of the time that reading it took. That
  * is longer on a busy machine.
@@ -33,10 +32,12 @@ export interface StateBackupsOptions {
   readonly barrier: () => Promise<void>;
   /** Writes as much as possible to the store. */
   readonly flush: () => Promise<void>;
+  /** The last applied entry. */
+  readonly applied: () => LogBase;
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Reads backups from the flushed state, beside the writes: they hold nothing in memory and no log. */
+/** Reads backups from the store, beside the writes. They hold no log, and only unflushed changes in memory. */
 export class StateBackups {
   readonly #options: StateBackupsOptions;
   #open = 0;
@@ -49,15 +50,17 @@ export class StateBackups {
    * A backup with everything acknowledged before the call. Reads no further than it is asked for.
    *
    * @param version Of this program.
+   * @param isStale Save what this member has applied, without asking a leader.
    */
-  async *read(version: string): AsyncGenerator<BackupPart, void, undefined> {
+  async *read(version: string, isStale: boolean): AsyncGenerator<BackupPart, void, undefined> {
     if (this.#open >= backupsMax) {
       const message = `this member is making ${backupsMax} backups, the maximum; wait for one, or ask another member`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: 10_000 });
     }
     this.#open += 1;
     try {
-      const snapshot = await this.#flushed();
+      if (!isStale) await this.#options.barrier();
+      const snapshot = await this.#applied();
       try {
         yield* this.#parts(snapshot, version);
       } finally {
@@ -95,19 +98,18 @@ export class StateBackups {
     }
   }
 
-  /** The state is flushed only if the own log has all of it on disk. Under load, that is so in some moments. */
-  async #flushed(): Promise<StateSnapshot> {
-    const { barrier, clock, directory, flush, state } = this.#options;
-    await barrier();
-    const { index } = state().position;
-    const endMs = clock.monotonicMs() + flushMsMax;
-    for (;;) {
-      this.#options.assertServing();
-      await flush();
-      if (directory.store.mark.index >= index) return directory.store.openSnapshot();
-      if (clock.monotonicMs() >= endMs) throw unavailable('the disk of this member is behind the cluster');
-      await this.#rest(flushPauseMs);
-    }
+  /** The applied state. The store lacks part of it while the disk is full, or while the own log is not synced. */
+  async #applied(): Promise<StateSnapshot> {
+    const { applied, assertServing, directory, flush, state } = this.#options;
+    await flush();
+    assertServing();
+    const { index, revision, term } = state().position;
+    if (index === 0) throw unavailable('this member has not applied any entry yet');
+    if (directory.store.mark.index >= index) return directory.store.openSnapshot();
+    const mark = { index, term, revision, prefixHash: applied().hash, stateHash: state().stateHash() };
+    const changes = [...state().unflushed()];
+    const stored = await directory.store.openSnapshot();
+    return stored.mark.index >= index ? stored : withChanges(stored, changes, mark);
   }
 
   #rest(ms: number): Promise<void> {
@@ -116,6 +118,11 @@ export class StateBackups {
 
   #refusalOf(error: unknown): unknown {
     if (!(error instanceof StorageError)) return error;
+    // LevelDB cannot be read between a failed write and its reopening, which needs free space.
+    if (isWithoutRoom(error)) {
+      const message = `the data disk of member ${this.#options.memberId} is full; free space there, or use another member`;
+      return new RollcallError('NOT_SERVING', message, { retryAfterMs: 1_000 });
+    }
     // Not a failure of the disk: a snapshot of the leader has replaced the state, or the member stops.
     if (error.kind === 'refused') return unavailable('the state of this member was replaced meanwhile');
     this.#options.onFatal(error);

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { NewFile } from '../../../src/base/new-file.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -11,6 +12,7 @@ const scratch = new Scratch();
 const backup = scratch.file('cluster.rollcall');
 /** Other tests use the same cluster at the same time. */
 const namespace = 'snapshots';
+const leased = `not restored: 1 leased instance of ${namespace}/web\n`;
 let client: RollcallClient;
 
 const snapshot = (...args: readonly string[]) => cli('snapshot', ...args);
@@ -71,6 +73,21 @@ describe('rollcall snapshot save', () => {
     symlinkSync('/dev/null', scratch.file('null'));
     expect(await refused(exitCodes.usage, 'save', scratch.file('null'), '--force')).toContain('null is not a file');
     expect(await refused(exitCodes.usage, 'save', scratch.file('absent/x'))).toContain('does not exist');
+  });
+
+  it('names the member whose state a stale backup has', async () => {
+    expect(await told('save', scratch.file('stale'), '--stale')).toMatch(
+      /^note: this is the state of member .+\nsaved /,
+    );
+  });
+
+  it('advises to free space if the target disk is full', async () => {
+    const file = scratch.file('full');
+    vi.spyOn(NewFile.prototype, 'write').mockRejectedValueOnce(
+      Object.assign(new Error('full'), { code: 'ENOSPC', path: file }),
+    );
+    expect(await refused(exitCodes.usage, 'save', file)).toContain('the disk is full\nnext: free space there');
+    expect(readdirSync(scratch.path).filter((name) => name.startsWith('full'))).toEqual([]);
   });
 
   it('leaves nothing if no member answers or Ctrl-C ends it', async () => {
@@ -159,7 +176,8 @@ describe('rollcall snapshot restore', () => {
 
   it('says what it would do, and does it: missing and changed records come back, all others stay', async () => {
     const restore = ['--namespace', namespace, 'snapshot', 'restore', backup, '--into-running'];
-    expect((await cli(...restore)).stderr).toBe('0 added, 0 changed, 7 unchanged\n');
+    const leftOut = `${leased}note: --into-running never restores sessions, locks, drains, routes, other clusters, access rules, tokens or history\n`;
+    expect((await cli(...restore)).stderr).toBe(`0 added, 0 changed, 7 unchanged\n${leftOut}`);
     await client.config.delete('web/a', { namespace });
     await client.config.put('web/b', 'new', { namespace });
     await client.config.put('web/c', 'later', { namespace });
@@ -175,7 +193,7 @@ describe('rollcall snapshot restore', () => {
       `+ key ${namespace}/web/a`,
       `~ key ${namespace}/web/b`,
     ];
-    const kept = '1 instance left to the processes that have registered them\n';
+    const kept = `1 instance left to the processes that have registered them\n${leftOut}`;
     const wouldDo = await cli(...restore, '--dry-run');
     expect(wouldDo.stdout.trimEnd().split('\n')).toEqual(lines);
     expect(wouldDo.stderr).toBe(`2 would be added, 2 would be changed, 2 unchanged\n${kept}`);
@@ -207,7 +225,9 @@ describe('rollcall snapshot restore', () => {
         .stderr;
     expect(await of('--keys', 'web/')).toBe('0 would be added, 0 would be changed, 3 unchanged\n');
     expect(await of('--services', 'd')).toMatch(/^0 would be added, 0 would be changed, 2 unchanged\n/);
-    expect(await of('--services', 'web', '--keys', 'db/')).toBe('0 would be added, 0 would be changed, 1 unchanged\n');
+    expect(await of('--services', 'web', '--keys', 'db/')).toBe(
+      `0 would be added, 0 would be changed, 1 unchanged\n${leased}`,
+    );
   });
 
   it('restores the others if the cluster refuses one, and says why', async () => {

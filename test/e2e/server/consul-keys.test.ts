@@ -1,4 +1,5 @@
 // Sessions, the keys that they hold, and transactions of Consul's interface, on a real member.
+import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { devDocument, type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
@@ -47,7 +48,7 @@ beforeAll(async () => {
   server = ports.server;
   url = `http://${ports.web}`;
   client = new RollcallClient({ servers: [server] });
-  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 8 || undefined);
+  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 9 || undefined);
 });
 
 afterAll(async () => {
@@ -130,7 +131,7 @@ describe('a key', () => {
     expect((await get('kv/lock/1')).status).toBe(404);
   });
 
-  it('is no setting: exports leave it out, and so does what a backup brings back', async () => {
+  it('is no setting: exports leave it out, and a restore does so if it was held', async () => {
     const id = await open();
     await put(`kv/e/leader?acquire=${id}`, 'host-1');
     await put(`kv/e/semaphore?flags=${flagsOfGo}`, '{}');
@@ -143,7 +144,7 @@ describe('a key', () => {
     await run('snapshot', 'save', backup);
     await call('DELETE', 'kv/e/?recurse');
     await run('snapshot', 'restore', backup, '--into-running', '--keys', 'e/');
-    expect((await get('kv/e/?keys')).body).toEqual(['e/setting']);
+    expect((await get('kv/e/?keys')).body).toEqual(['e/semaphore', 'e/setting']);
     await put(`session/destroy/${id}`);
   });
 
@@ -262,5 +263,83 @@ describe('a transaction', () => {
       ).status,
     ).toBe(400);
     expect((await get('kv/l/2')).status).toBe(404);
+  });
+});
+
+describe('the command line with data of Consul clients', () => {
+  const flagsMax = '18446744073709551615';
+  const backup = scratch.file('consul.rollcall');
+  const save = () => succeed('snapshot', 'save', backup, '--force');
+  const restore = (...flags: readonly string[]) => succeed('snapshot', 'restore', backup, '--into-running', ...flags);
+  const flagsOf = async (key: string) => /"Flags":(\d+)/.exec((await get(`kv/${key}`)).text)?.[1];
+
+  async function succeed(...args: readonly string[]): Promise<string> {
+    const { exitCode, stderr, stdout } = await cli('--server', server, ...args);
+    expect(exitCode, stdout + stderr).toBe(0);
+    return stdout;
+  }
+
+  it('restores keys that nobody held, with their exact flags', async () => {
+    const id = await open();
+    for (const key of ['max', 'near']) await put(`kv/r/${key}?flags=${flagsMax}`, 'old');
+    for (const path of [`once?acquire=${id}`, `once?release=${id}`, 'once', 'zero']) await put(`kv/r/${path}`, 'old');
+    await save();
+    for (const key of ['max', 'once']) await call('DELETE', `kv/r/${key}`);
+    for (const key of ['near', 'zero']) await put(`kv/r/${key}?flags=18446744073709551614`, 'old');
+    await restore('--keys', 'r/');
+    expect(await Promise.all(['r/max', 'r/near', 'r/once', 'r/zero'].map(flagsOf))).toEqual([
+      flagsMax,
+      flagsMax,
+      '0',
+      '0',
+    ]);
+    expect((await get('kv/r/once?raw')).text).toBe('old');
+    expect(await restore('--keys', 'r/')).toBe('');
+  });
+
+  it('skips and names locks that are or were in use', async () => {
+    const id = await open();
+    const semaphore = 'semaphore?flags=16210313421097356768';
+    for (const path of [`then?acquire=${id}`, 'now', semaphore]) await put(`kv/u/${path}`, 'old');
+    await save();
+    for (const path of [`then?release=${id}`, `now?acquire=${id}`, semaphore]) await put(`kv/u/${path}`, 'new');
+    expect((await restore('--keys', 'u/')).trim().split('\n')).toEqual([
+      '! key default/u/then  skipped: a session held it at the time of the backup',
+      '! key default/u/now  skipped: a session holds it now',
+      '! key default/u/semaphore  skipped: it lists the current holders of a semaphore',
+    ]);
+    expect((await get('kv/u/?recurse')).text).not.toContain(base64('old'));
+  });
+
+  it('restores nodes, and services without a port', async () => {
+    const node = { Node: 'restored', Address: '127.0.0.1' };
+    await put('catalog/register', {
+      ...node,
+      Service: { Service: 'portless', Tags: ['a'] },
+      Check: { Name: 'disk', Status: 'passing' },
+    });
+    const health = async () => {
+      const replies = [await get('health/service/portless'), await get('health/node/restored')];
+      return replies.map(({ text }) => text.replaceAll(/Index":\d+/g, '')).join();
+    };
+    const before = await health();
+    expect(before).toContain('disk');
+    await save();
+    await put('catalog/deregister', node);
+    expect(await restore('--services', '')).toMatch(
+      /^\+ instance default\/consul-nodes\/.+\n\+ instance default\/portless\//,
+    );
+    expect(await health()).toBe(before);
+    expect(await restore('--services', '')).toBe('');
+  });
+
+  it.each(['yaml', 'json'])('keeps large flags through set, and export and import as %s', async (format) => {
+    await put(`kv/wide/k?flags=${flagsMax}`, 'old');
+    await succeed('config', 'set', 'wide/k', 'new');
+    const file = scratch.file(`wide.${format}`);
+    writeFileSync(file, await succeed('config', 'export', '--prefix', 'wide/', '--format', format));
+    await call('DELETE', 'kv/wide/k');
+    await succeed('config', 'import', file, '--prefix', 'wide/');
+    expect([await flagsOf('wide/k'), (await get('kv/wide/k?raw')).text]).toEqual([flagsMax, 'new']);
   });
 });

@@ -1,5 +1,14 @@
 // Real members that start with a large state: from the flat file after a stop, in two threads after a kill.
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -8,13 +17,17 @@ import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { loadRegistry } from '../../../src/replica/recovery.ts';
 import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import { flatName } from '../../../src/storage/flat-file.ts';
+import { flatMarkName, flatName } from '../../../src/storage/flat-file.ts';
 import { LevelStateStore } from '../../../src/storage/level-state-store.ts';
+import { markKey, openValue, sealValue } from '../../../src/storage/state-envelope.ts';
+import { decodeStateMark, encodeStateMark } from '../../../src/storage/state-mark.ts';
+import type { StateMark } from '../../../src/storage/state-store.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
+const rebuiltText = 'rebuilt from the flat file';
 let directory: string;
 let cluster: ProcessCluster;
 
@@ -24,9 +37,9 @@ afterEach(async () => {
 });
 
 /** Starts members with a state that is large enough for a flat file. */
-async function startFilled(members: number): Promise<void> {
+async function startFilled(members: number, extraConfiguration = ''): Promise<void> {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(members) });
+  cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(members) });
   cluster.startAll();
   await cluster.leader(60_000);
   await fillLarge(cluster, instances);
@@ -67,6 +80,7 @@ it('a member loses nothing with a whole or a torn flat file, and repairs a store
     if (isTorn) truncateSync(join(path, flatName), 5_000_000);
     cluster.start('c');
     await expectWhole();
+    await waitFor('the verification', 60_000, async () => (existsSync(join(path, flatName)) ? undefined : true));
   }
   expect(logOf('c')).not.toContain(lostText);
   const damaged = await stop('c');
@@ -77,7 +91,7 @@ it('a member loses nothing with a whole or a torn flat file, and repairs a store
   expect(logOf('c')).toContain(lostText);
 }, 180_000);
 
-it('the only voter ends if its store had lost a record, and its next start repairs that from the log', async () => {
+it('the only voter ends if its store had lost a record, and its next start repairs that from the flat file', async () => {
   await startFilled(1);
   await loseRecord(await stop('a'));
   cluster.start('a');
@@ -85,7 +99,68 @@ it('the only voter ends if its store had lost a record, and its next start repai
   expect(cluster.logTail('a', 3)).toContain('has the hash');
   cluster.start('a');
   await expectWhole();
-  expect(logOf('a')).toContain(lostText);
+  expect(logOf('a')).toContain(rebuiltText);
+}, 180_000);
+
+/** In many places, since a single byte may belong to a record that was overwritten since. */
+function invertBytes(file: string): void {
+  const bytes = readFileSync(file);
+  for (let at = 64; at < bytes.length; at += 4_096) bytes.writeUInt8(bytes.readUInt8(at) ^ 0xff, at);
+  writeFileSync(file, bytes);
+}
+
+it('the only voter with a compacted log rebuilds a corrupt store from the flat file, or removes nothing', async () => {
+  await startFilled(1, 'storage:\n  logKeepBytes: 1048576');
+  const path = await stop('a');
+  const data = cluster.dataDirectoryOf('a');
+  const copy = join(directory, 'copy');
+  cpSync(data, copy, { recursive: true });
+  const startAfter = async (...corruptions: readonly (() => unknown)[]): Promise<void> => {
+    rmSync(data, { recursive: true });
+    cpSync(copy, data, { recursive: true });
+    for (const corrupt of corruptions) await corrupt();
+    cluster.start('a');
+  };
+  const corruptFiles = (pattern: RegExp) => (): void => {
+    for (const name of readdirSync(path)) if (pattern.test(name)) invertBytes(join(path, name));
+  };
+  const deleteRecord = async (): Promise<void> => {
+    const level = new Level(path);
+    await level.del('c/default/web/web-7');
+    await level.close();
+  };
+  const remove = (name: string) => (): void => rmSync(join(path, name));
+  // Without CURRENT, LevelDB does not open. Earlier versions wrote no mark beside the flat file.
+  const repairable = [
+    [corruptFiles(/\.(?:ldb|log)$/)],
+    [corruptFiles(/\.log$/)],
+    [remove('CURRENT')],
+    [deleteRecord, remove(flatMarkName)],
+  ];
+  for (const [i, corruptions] of repairable.entries()) {
+    await startAfter(...corruptions);
+    await expectWhole();
+    expect(logOf('a').split(rebuiltText), cluster.logTail('a', 12)).toHaveLength(i + 2);
+    expect(await stop('a')).not.toBe(path);
+  }
+
+  const writeMark = (change: Partial<StateMark>): void => {
+    const file = join(path, flatMarkName);
+    const mark = must(decodeStateMark(openValue(markKey, readFileSync(file), file)), 'mark');
+    writeFileSync(file, sealValue(markKey, encodeStateMark({ ...mark, ...change })));
+  };
+  const failures: [string, () => void][] = [
+    ['does not match its checksum', () => invertBytes(join(path, flatName))],
+    ['its state hash is', () => writeMark({ stateHash: '1'.repeat(32) })],
+    ['but the log begins after', () => writeMark({ index: 1 })],
+  ];
+  for (const [problem, corrupt] of failures) {
+    await startAfter(deleteRecord, corrupt);
+    await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
+    expect(cluster.logTail('a', 3)).toMatch(new RegExp(`${problem}.*rollcall snapshot restore`));
+    expect(existsSync(join(path, flatName))).toBe(true);
+    expect(readdirSync(join(data, 'state'))).toEqual(readdirSync(join(copy, 'state')));
+  }
 }, 180_000);
 
 /** Stops a member, and leaves its state as a kill does. */

@@ -37,6 +37,16 @@ describe('a key', () => {
     ]);
   });
 
+  it('has flags of up to 64 bits', async () => {
+    const write = (flags: bigint) => client.config.txn({ then: [{ put: 'flagged', value: '', flags }] });
+    await write(2n ** 64n - 1n);
+    for (const flags of [-1n, 2n ** 64n]) await expect(write(flags)).rejects.toThrow('0 to 2^64 - 1');
+    expect((await client.config.get('flagged')).entry).toMatchObject({
+      consulFlags: '18446744073709551615',
+      lock: false,
+    });
+  });
+
   it('shows all its versions, also those that need several answers', async () => {
     const { config } = client;
     for (const text of ['a', 'b', 'c', 'd', 'e']) await config.put('large', text.repeat(400 * 1024));

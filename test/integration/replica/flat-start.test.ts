@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { checkFlat, flatBytesMin, leaveFlat, loadFlat } from '../../../src/replica/flat-start.ts';
+import { checkFlat, flatBytesMin, leaveFlat, loadFlat, unverifiedIndex } from '../../../src/replica/flat-start.ts';
 import { RegistryState } from '../../../src/state-machine/registry-state.ts';
 import { flatName } from '../../../src/storage/flat-file.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/storage/level-state-store.ts';
@@ -99,8 +99,11 @@ describe('a start from the flat file', () => {
       const frozen = state.freeze();
       const { index, revision } = frozen.position;
       await store.flush(frozen.changes(), { ...store.mark, index, revision, stateHash: frozen.stateHash });
+      expect(await readdir(path)).toContain(flatName);
+      expect(unverifiedIndex(unchecked, store)).toBe(unchecked.snapshot.mark.index);
       await checkFlat(unchecked, clock, never);
-      await expect.poll(() => readdir(path)).not.toContain(flatName);
+      expect(await readdir(path)).not.toContain(flatName);
+      expect(unverifiedIndex(unchecked, store)).toBeUndefined();
     }));
 
   it('gives no state if the file is torn', () =>

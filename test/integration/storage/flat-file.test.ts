@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { BlockPacker, blockBytesMin, blockHeadBytes } from '../../../src/storage/flat-blocks.ts';
-import { findFlat, flatName, writeFlat } from '../../../src/storage/flat-file.ts';
+import { findFlat, flatMarkName, flatName, writeFlat } from '../../../src/storage/flat-file.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/storage/level-state-store.ts';
 import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/storage/state-envelope.ts';
 import type { FlatState } from '../../../src/storage/state-store.ts';
@@ -135,12 +135,12 @@ describe('a store with a flat file', () => {
       expect([...must(await flatAtOpen(path), 'content').keys()]).toEqual(['a', 'b/empty', 'c/y', 'd']);
     }));
 
-  it('removes the file once LevelDB has been opened in between', () =>
+  it('keeps the file, but does not load it, once LevelDB has been opened in between', () =>
     withDirectory(async (path) => {
       await (await filled(path)).closeWithFlat([], never);
       expect(await flatAtOpen(path)).toEqual(small);
       expect(await flatAtOpen(path)).toBeUndefined();
-      expect(await readdir(path)).not.toContain(flatName);
+      expect(await readdir(path)).toContain(flatName);
     }));
 
   it('offers none if a bit has flipped in any file of LevelDB', () =>
@@ -150,7 +150,7 @@ describe('a store with a flat file', () => {
       let flips = 0;
       for (const name of await readdir(path)) {
         const bytes = await readFile(join(path, name));
-        if (bytes.length === 0 || name.startsWith('LOG')) continue;
+        if (bytes.length === 0 || name.startsWith('LOG') || name === flatMarkName) continue;
         const copy = join(directory, name);
         await cp(path, copy, { recursive: true });
         expect((await findFlat(copy))(mark)).toBeDefined();

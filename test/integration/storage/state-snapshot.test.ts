@@ -329,7 +329,7 @@ describe('loading a state', () => {
     expect(sameContent(sink.content, content)).toBe(true);
   });
 
-  it('refuses a content whose hash is not the stored one, naming both and what to do', async () => {
+  it('refuses a content whose hash is not the stored one, naming both', async () => {
     const content = someContent(5, 10);
     const { directory } = await memoryDirectory();
     const mark = { ...markOf(7, content), stateHash: 'ab'.repeat(16) };
@@ -338,6 +338,5 @@ describe('loading a state', () => {
     await expect(loading).rejects.toMatchObject({ name: 'StorageError', kind: 'damaged' });
     await expect(loading).rejects.toThrow(mark.stateHash);
     await expect(loading).rejects.toThrow(markOf(7, content).stateHash);
-    await expect(loading).rejects.toThrow(/start over from the log, or take a snapshot from another member/);
   });
 });

@@ -1,6 +1,7 @@
 // A backup holds everything acknowledged before it was asked for, and nothing that its member must not vouch for.
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { FullDisk } from '../../../src/replica/serving/full-disk.ts';
 import type { BackupPart } from '../../../src/replica/types.ts';
 import { type BackupHead, readBackup } from '../../../src/storage/backup-file.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
@@ -12,9 +13,9 @@ async function* chunksOf(parts: readonly BackupPart[]): AsyncGenerator<Uint8Arra
   for (const { data } of parts) yield data;
 }
 
-async function readAll(cluster: MemoryCluster, member: string): Promise<BackupPart[]> {
+async function readAll(cluster: MemoryCluster, member: string, isStale = false): Promise<BackupPart[]> {
   const parts: BackupPart[] = [];
-  const open = cluster.replica(member).backup(version);
+  const open = cluster.replica(member).backup(version, isStale);
   for (;;) {
     const next = await cluster.outcome(open.next());
     if (next.done === true) return parts;
@@ -22,13 +23,14 @@ async function readAll(cluster: MemoryCluster, member: string): Promise<BackupPa
   }
 }
 
-async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHead; keys: string[] }> {
+async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHead; keys: string[]; mark: unknown }> {
+  let mark: unknown;
   let head: BackupHead | undefined;
   const keys: string[] = [];
-  for await (const pairs of readBackup(chunksOf(parts), (found) => (head = found))) {
+  for await (const pairs of readBackup(chunksOf(parts), (found, state) => ([head, mark] = [found, state.mark]))) {
     keys.push(...pairs.map(({ key }) => key));
   }
-  return { head: must(head, 'head of a backup'), keys };
+  return { head: must(head, 'head of a backup'), keys, mark };
 }
 
 describe('a backup of a follower', () => {
@@ -62,6 +64,39 @@ describe('a backup of a follower', () => {
     for (let next = await read(); next.done !== true; next = await read()) parts.push(next.value);
     expect((await contentOf(parts)).head.revision).toBe(revision);
     expect(cluster.replica(leader).state.position.revision).toBe(revision + 30);
+    await cluster.stop();
+  });
+});
+
+describe('a backup in an emergency', () => {
+  it('needs no leader if it may be stale', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const follower = followerOf(cluster, leader);
+    await cluster.outcome(cluster.register(leader, 'saved'));
+    await cluster.outcome(cluster.replica(follower).readBarrier());
+    for (const { id } of cluster.members) if (id !== follower) cluster.crash(id);
+    expect((await contentOf(await readAll(cluster, follower, true))).keys).toContain('c/default/s/saved');
+    await cluster.stop();
+  });
+
+  it('includes the changes that a full disk cannot flush', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    const replica = cluster.replica(leader);
+    for (const id of ['b', 'd', 'f']) await cluster.outcome(cluster.register(leader, id));
+    await readAll(cluster, leader);
+    const hasRoom = vi.spyOn(FullDisk.prototype, 'hasRoom').mockResolvedValue(false);
+    onTestFinished(() => hasRoom.mockRestore());
+    for (const id of ['g', 'a', 'd']) await cluster.outcome(cluster.register(leader, id, 500));
+    const body = { kind: 'deregister', name: { namespace: 'default', service: 's', id: 'b' }, incarnation: 0 } as const;
+    await cluster.outcome(replica.execute({ actor: 'test', origin: '', reason: '', requestId: '', body }));
+    const unflushed = await contentOf(await readAll(cluster, leader));
+    expect(replica.state.unflushedBytes).toBeGreaterThan(0);
+    expect(unflushed.keys.filter((key) => key.startsWith('c/')).map((key) => key.at(-1))).toEqual(['a', 'd', 'f', 'g']);
+    hasRoom.mockRestore();
+    const { keys, mark } = await contentOf(await readAll(cluster, leader));
+    expect(unflushed).toMatchObject({ keys, mark });
     await cluster.stop();
   });
 });

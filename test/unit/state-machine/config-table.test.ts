@@ -87,7 +87,7 @@ class Model {
 }
 
 function textOf(operation: ConfigOperation, versions: readonly Version[]): string | undefined {
-  if (operation.kind === 'put') return Buffer.from(operation.value).toString();
+  if ('value' in operation) return Buffer.from(operation.value).toString();
   if (operation.kind === 'delete') return '';
   const present = versions.length;
   const known = versions.map((each, i) => ({ ...each, version: i + 1 })).slice(-stateMachineBounds.keyVersionsMax);

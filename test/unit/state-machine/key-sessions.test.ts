@@ -1,5 +1,6 @@
 // Keys that sessions hold, and changes of keys in steps.
 import { describe, expect, it } from 'vitest';
+import { flagsMax, semaphoreFlags } from '../../../src/base/key-flags.ts';
 import { decodeStepsResult, encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
 import {
   type ConfigKey,
@@ -12,6 +13,7 @@ import {
 import { keySessionIn, leaseMsOf, sizeOfKeys } from '../../../src/state-machine/key-sessions.ts';
 import { type KeyStep, stepBounds, type StepsResult } from '../../../src/state-machine/key-steps.ts';
 import { movedBytesMax } from '../../../src/replica/entry-weight.ts';
+import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 
 const namespace = 'default';
@@ -248,6 +250,36 @@ describe('a key of a session', () => {
     end(driver, leaseId);
     native(driver, { kind: 'restore', key: 'was', version: 0 });
     expect(textOf(driver, 'was')).toBe('1');
+  });
+});
+
+describe('large flags', () => {
+  it.each([
+    [8, flagsMax, 1],
+    [9, flagsMax, 2],
+    [9, semaphoreFlags, 1],
+  ])('at level %i, a key with the flags %s keeps %i of two versions', (level, flags, kept) => {
+    const driver = started();
+    driver.raiseLevel(level);
+    for (const text of ['1', '2']) steps(driver, [set('k', text, flags)]);
+    expect(configVersionsIn(driver.state.table('config'), namespace, 'k')).toHaveLength(kept);
+  });
+
+  it('are set and cleared by an exact put, and come back with a rollback', () => {
+    const driver = started();
+    driver.raiseLevel(9);
+    for (const flags of [flagsMax, 0]) {
+      native(driver, { kind: 'put-exact', key: 'k', value: none, flags, isSecret: false });
+      expect(keyOf(driver, 'k')?.flags).toBe(flags);
+    }
+    native(driver, { kind: 'restore', key: 'k', version: 0 });
+    expect(keyOf(driver, 'k')?.flags).toBe(flagsMax);
+  });
+
+  it('are encoded as in the golden file', () => {
+    const then = [{ kind: 'put-exact', key: 'k', value: specBytes('v'), flags: flagsMax, isSecret: true }] as const;
+    const command = new Uint8Array(encodeConfigCommand({ namespace, compare: [], then, otherwise: [] }));
+    expect(golden('config-command-v9.hex', new Map([['put-exact', command]])).get('put-exact')).toEqual(command);
   });
 });
 

@@ -154,6 +154,7 @@ export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaSt
     replaces: storage.replaces,
     awaitedMembers: storage.awaitedMembers,
     openState: (damaged) => storage.openState(damaged),
+    rebuildState: (stored) => storage.rebuildState(stored),
     space: storage.space,
     readAhead: () => storage.readAhead(),
     openLog: async (opening) => {
