@@ -1,4 +1,4 @@
-import { checkBounds } from '../health/check.ts';
+import { checkBounds } from '../base/check-bounds.ts';
 
 /**
  * Bounds of requests and answers. A request beyond one is refused with the name of the field. Lengths are bytes of

@@ -1,7 +1,6 @@
 import { BlockList, isIPv4, isIPv6 } from 'node:net';
 import { invalidField } from '../base/errors.ts';
 import { apiBounds } from './bounds.ts';
-import { quoted } from './strict-decoder.ts';
 
 // Checks of single fields. Each throws INVALID_FIELD with the path, the value and the rule.
 
@@ -189,4 +188,10 @@ export function checkReason(field: string, reason: string): void {
 
 export function checkTtl(field: string, ttlMs: number): void {
   checkRange(field, ttlMs, apiBounds.ttlMsMin, apiBounds.ttlMsMax);
+}
+
+/** A client's text for a message: short, and without control characters. */
+export function quoted(text: string): string {
+  const shown = text.length <= 64 ? text : `${text.slice(0, 64)}...`;
+  return JSON.stringify(shown).replace(/[\u007f-\u009f\u2028\u2029]/g, '?');
 }

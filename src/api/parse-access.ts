@@ -8,9 +8,9 @@ import {
   type Verb,
   verbs,
 } from '../state-machine/access-table.ts';
-import { checkBytesMax, checkedNamespace, checkPresent, checkServicePrefix } from './field-checks.ts';
+import { checkBytesMax, checkedNamespace, checkPresent, checkServicePrefix, quoted } from './field-checks.ts';
 import { tables } from './request-tables.ts';
-import { decodeRequest, joinPath, quoted } from './strict-decoder.ts';
+import { decodeRequest, joinPath } from './strict-decoder.ts';
 import type { CreateTokenRequest, NamedRole, RevokeTokenRequest, WhoAmIRequest } from './types.ts';
 
 // Requests about rights, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or

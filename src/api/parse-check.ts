@@ -3,10 +3,10 @@ import { invalidField } from '../base/errors.ts';
 import { isHeaderName, isHeaderValue, isMethod, isOwnHeader, isVisible } from '../health/request-text.ts';
 import { targetProblem } from '../health/targets.ts';
 import { apiBounds } from './bounds.ts';
-import { checkAddress, checkBytesMax, checkHostName, checkPresent, checkRange } from './field-checks.ts';
+import { checkAddress, checkBytesMax, checkHostName, checkPresent, checkRange, quoted } from './field-checks.ts';
 import type { Decoded } from './message-table.ts';
 import type { tables } from './request-tables.ts';
-import { joinPath, quoted } from './strict-decoder.ts';
+import { joinPath } from './strict-decoder.ts';
 
 type SpecValues = Decoded<typeof tables.InstanceSpec>['values'];
 type CheckValues = Exclude<SpecValues['check'], undefined>['values'];

@@ -13,11 +13,11 @@ import type {
   TxnConfigRequest,
   WatchConfigRequest,
 } from './config-types.ts';
-import { checkClusterId, checkedNamespace, checkRange, checkReason, checkRequestId } from './field-checks.ts';
+import { checkClusterId, checkedNamespace, checkRange, checkReason, checkRequestId, quoted } from './field-checks.ts';
 import type { Decoded, MessageTable } from './message-table.ts';
 import { consistencyOf } from './parse-reads.ts';
 import { tables } from './request-tables.ts';
-import { decodeRequest, joinPath, quoted } from './strict-decoder.ts';
+import { decodeRequest, joinPath } from './strict-decoder.ts';
 
 // Requests about configuration, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
 // MALFORMED_MESSAGE and nothing else, whatever the bytes are.

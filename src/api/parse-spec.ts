@@ -12,11 +12,12 @@ import {
   checkRange,
   checkService,
   checkedNamespace,
+  quoted,
 } from './field-checks.ts';
 import type { Decoded } from './message-table.ts';
 import { checkHealthChecks } from './parse-check.ts';
 import { tables } from './request-tables.ts';
-import { decodeStrictly, joinPath, quoted } from './strict-decoder.ts';
+import { decodeStrictly, joinPath } from './strict-decoder.ts';
 import type { CheckedSpec } from './types.ts';
 import { fieldsOf, messageOf, type WireField } from './wire-fields.ts';
 

@@ -1,3 +1,4 @@
+import { quoted } from './field-checks.ts';
 import { assert, unreachable } from '../base/assert.ts';
 import { invalidField, RollcallError } from '../base/errors.ts';
 import { WireError, WireReader } from '../base/wire-reader.ts';
@@ -392,12 +393,6 @@ function wrongWire(reader: WireReader, expected: WireType, field: string): Rollc
 /** The value of a known field is wrong: the error names that field. */
 function refusedValue(error: unknown, field: string, allowed: string): unknown {
   return error instanceof WireError ? invalidField(field, `${error.message}, must be ${allowed}`) : error;
-}
-
-/** A client's text for a message: short, and without control characters. */
-export function quoted(text: string): string {
-  const shown = text.length <= 64 ? text : `${text.slice(0, 64)}...`;
-  return JSON.stringify(shown).replace(/[\u007f-\u009f\u2028\u2029]/g, '?');
 }
 
 /** The bytes between the known fields cannot be read. */

@@ -1,6 +1,6 @@
+import { quoted } from './field-checks.ts';
 import { invalidField } from '../base/errors.ts';
 import type { InstanceName } from '../state-machine/types.ts';
-import { quoted } from './strict-decoder.ts';
 
 /** The instances that one request names, each only once: the order of two changes would be unclear. */
 export class UniqueNames {

@@ -3,26 +3,13 @@ import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
-import { isLoopback } from '../base/loopback.ts';
-import { isInForce, type TlsOptions } from '../transport/tls.ts';
+import { isInForce, type ClientTlsOptions, mayBePlaintext } from '../transport/tls.ts';
 import { anonymous, type Identity } from './identity.ts';
-
-export interface ClientTlsOptions extends TlsOptions {
-  /** Clients need no certificate. */
-  readonly allowsAnonymous: boolean;
-  /** Plaintext from a loopback address is taken. False: it may come from a proxy. */
-  readonly allowsLocalPlaintext: boolean;
-}
 
 type Judged = Identity | { readonly refusal: string };
 
 /** A property of the socket itself: HTTP/2 shows it through the proxy object that it gives out for a socket. */
 const connectionId = Symbol('connection id');
-
-/** Whether a client may use this connection without TLS. */
-export function mayBePlaintext(tls: ClientTlsOptions, { remoteAddress = '' }: Socket): boolean {
-  return tls.allowsPlaintext || (tls.allowsLocalPlaintext && isLoopback(remoteAddress));
-}
 
 /** What `ClientIdentities` calls a connection; '' if it does not know the connection. */
 export function connectionIdOf(socket: object | undefined): string {

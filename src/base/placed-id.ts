@@ -5,3 +5,6 @@ export function placedId(id: string, place: string): string {
     .replace(/[^!#$&-.0-?A-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
   return `${printable}@${place}`;
 }
+
+/** Whose instances stand for nodes. */
+export const nodeService = 'consul-nodes';

@@ -1,3 +1,4 @@
+import { nodeService } from '../base/placed-id.ts';
 import { type Answer, type Area, type Asked, need } from './asked.ts';
 import type { CatalogWrites } from './catalog-writes.ts';
 import { filterFor } from './filter.ts';
@@ -7,7 +8,6 @@ import type { RegisteredInstances } from './registered.ts';
 import { nodeTest, type ServiceReads } from './service-reads.ts';
 import { catalogOf, isOfService, type Node, sample, type Service, type ServiceEntry } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
-import { nodeService } from './written.ts';
 
 export interface CatalogParts {
   readonly members: Members;

@@ -1,3 +1,4 @@
+import { nodeService } from '../base/placed-id.ts';
 import type { Clock } from '../base/clock.ts';
 import { untilCalled } from '../base/until-called.ts';
 import { rollcall } from '../gen/rollcall.js';
@@ -6,7 +7,7 @@ import type { Replica } from '../replica/types.ts';
 import type { InstanceName } from '../state-machine/types.ts';
 import { specOf } from '../state-machine/view-codec.ts';
 import type { FormerRegistration } from './registration.ts';
-import { isWritten, nodeService, type WrittenNode, writtenIn } from './written.ts';
+import { isWritten, type WrittenNode, writtenIn } from './written.ts';
 
 /** Where a registration is, and by what clients find it. */
 export interface Registered {

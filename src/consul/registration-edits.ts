@@ -1,10 +1,11 @@
+import { nodeService } from '../base/placed-id.ts';
 import type { InstanceName } from '../state-machine/types.ts';
 import { authorizedCheck } from './aliases.ts';
 import { Fields } from './body.ts';
 import { type DefinedCheck, definedCheck } from './check-definition.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { type Definition, nodeRecordName, specOf } from './registration.ts';
-import { nodeService, type WrittenNode } from './written.ts';
+import type { WrittenNode } from './written.ts';
 
 // The edits that `agent/` and `catalog/` have in common.
 

@@ -1,12 +1,12 @@
 import { apiBounds } from '../api/bounds.ts';
-import { placedId } from '../base/placed-id.ts';
+import { placedId, nodeService } from '../base/placed-id.ts';
 import { rollcall } from '../gen/rollcall.js';
 import { isInstanceName } from '../state-machine/names.ts';
 import type { InstanceName } from '../state-machine/types.ts';
 import { Fields } from './body.ts';
 import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
 import { BadRequest } from './parameters.ts';
-import { isShallow, nestingMax, nodeService, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
+import { isShallow, nestingMax, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
 
 export type Spec = rollcall.v1.InstanceSpec.$Properties;
 

@@ -1,3 +1,4 @@
+import { nodeService } from '../base/placed-id.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
 import { checkService } from '../api/field-checks.ts';
@@ -24,7 +25,7 @@ import { SharedAnswers } from './shared-answers.ts';
 import { type NamedTags, ServiceTags } from './service-tags.ts';
 import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
-import { type Instance, nodeService, writtenIn } from './written.ts';
+import { type Instance, writtenIn } from './written.ts';
 
 export interface ServiceReadsOptions {
   readonly access: Access;

@@ -1,15 +1,8 @@
 import { createHash } from 'node:crypto';
 import { isIPv4, isIPv6 } from 'node:net';
+import { nodeService } from '../base/placed-id.ts';
 import { checkFailures, failureText } from '../base/check-failures.ts';
-import {
-  type Instance,
-  nodeService,
-  type Status,
-  type Written,
-  type WrittenCheck,
-  type WrittenNode,
-  writtenIn,
-} from './written.ts';
+import { type Instance, type Status, type Written, type WrittenCheck, type WrittenNode, writtenIn } from './written.ts';
 
 /** Consul's clients compare it to know what a server can do. */
 export const consulVersion = '1.14.11';

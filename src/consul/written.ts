@@ -1,3 +1,4 @@
+import { nodeService } from '../base/placed-id.ts';
 import { aliasMarker } from '../api/alias-marker.ts';
 import { WireReader } from '../base/wire-reader.ts';
 import type { rollcall } from '../gen/rollcall.js';
@@ -64,9 +65,6 @@ export interface Written {
   readonly nodeMaintenance?: string | undefined;
   readonly checks: readonly WrittenCheck[];
 }
-
-/** Whose instances stand for nodes. */
-export const nodeService = 'consul-nodes';
 
 const specField = 1;
 const writtenField = 13;

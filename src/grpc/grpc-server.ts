@@ -1,7 +1,8 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
+import type { ClientTlsOptions } from '../transport/tls.ts';
 import { responseLimits } from '../api/response-limits.ts';
 import type { Access } from '../auth/access.ts';
-import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts';
+import { ClientIdentities } from '../auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
 import { guardedName, type Permissions } from '../auth/permissions.ts';
 import { assert } from '../base/assert.ts';

@@ -1,13 +1,12 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { type ClientTlsOptions, mayBePlaintext } from '../auth/connections.ts';
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { internalError, RollcallError, type StatusCode } from '../base/errors.ts';
 import { httpStatuses } from '../base/http-statuses.ts';
 import { Quotas } from '../base/shared-quota.ts';
-import { firstBytes, TlsDoor, tlsHandshake } from '../transport/tls.ts';
+import { firstBytes, TlsDoor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../transport/tls.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
 

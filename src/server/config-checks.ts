@@ -1,15 +1,8 @@
 import { isIPv4, isIPv6 } from 'node:net';
+import type { ConfigProblem } from './config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { formatHostPort } from './config-fields.ts';
-
-type Path = readonly (string | number)[];
-
-/** A problem between several keys, and the key to report it at. */
-export interface ConfigProblem {
-  readonly path: Path;
-  readonly text: string;
-}
 
 /** The valid keys of a configuration: the others have been reported already. */
 export interface PartialConfig {

@@ -1,15 +1,19 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type * as z from 'zod';
+import * as z from 'zod';
 import { FileError, textOf } from '../base/file-text.ts';
 import { insteadOf } from '../base/nearest-name.ts';
 import { readYaml, type YamlDocument } from '../base/yaml-text.ts';
-import type { ConfigProblem } from './config-checks.ts';
 import { needsQuotes } from './config-fields.ts';
-import { keyNamesBelow } from './config-schema.ts';
 
 /** A larger file is not a configuration. */
 const fileBytesMax = 1024 * 1024;
+
+/** A problem between several keys, and the key to report it at. */
+export interface ConfigProblem {
+  readonly path: readonly (string | number)[];
+  readonly text: string;
+}
 
 export interface ConfigGroup {
   readonly raw: object;
@@ -87,4 +91,17 @@ function whyUnreadable(error: unknown, example: string): string {
   if (code === 'EISDIR') return 'is a directory; name a file in it';
   if (code === 'EACCES') return 'cannot be read: permission denied; change its permissions';
   return `cannot be read: ${error instanceof Error ? error.message : String(error)}`;
+}
+
+/** The names that are allowed under `path`, for suggestions. */
+function keyNamesBelow(path: readonly PropertyKey[], top: z.core.$ZodType): string[] {
+  let schema = top;
+  for (const part of path) {
+    if (schema instanceof z.ZodPrefault || schema instanceof z.ZodDefault) schema = schema.def.innerType;
+    if (typeof part === 'number' && schema instanceof z.ZodArray) schema = schema.def.element;
+    else if (schema instanceof z.ZodObject) schema = (schema.def.shape as z.core.$ZodShape)[String(part)] ?? schema;
+    else if (schema instanceof z.ZodRecord) schema = schema.def.valueType;
+  }
+  if (schema instanceof z.ZodPrefault) schema = schema.def.innerType;
+  return schema instanceof z.ZodObject ? Object.keys(schema.def.shape) : [];
 }

@@ -2,7 +2,6 @@ import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
 import { durationOf } from '../base/duration.ts';
 import { type Network, parseNetwork } from '../health/targets.ts';
-import type { EntryName } from '../replica/serving/skipped-entries.ts';
 
 /** A host and a port, in the file as `host:port`, with an IPv6 host in brackets. */
 export interface HostPort {
@@ -103,7 +102,7 @@ export function choice<const Word extends string>(words: readonly Word[]) {
 
 /** Index and hash of an entry of the log, as the log of a member names it. */
 export function entryName() {
-  return leaf((value): EntryName | WrongValue => {
+  return leaf((value): { readonly index: number; readonly hash: string } | WrongValue => {
     const [, index = '', hash = ''] =
       (typeof value === 'string' && /^([1-9]\d{0,14}):([0-9a-f]{16})$/.exec(value)) || [];
     if (hash !== '') return { index: Number(index), hash };

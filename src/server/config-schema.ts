@@ -206,19 +206,6 @@ function keysOf(schema: z.core.$ZodType, path: string): ConfigKey[] {
   return [{ path, defaultValue: schema instanceof z.ZodDefault ? schema.def.defaultValue : undefined }];
 }
 
-/** The names that are allowed under `path`, for suggestions. */
-export function keyNamesBelow(path: readonly PropertyKey[], top: z.core.$ZodType = configSchema): string[] {
-  let schema = top;
-  for (const part of path) {
-    if (schema instanceof z.ZodPrefault || schema instanceof z.ZodDefault) schema = schema.def.innerType;
-    if (typeof part === 'number' && schema instanceof z.ZodArray) schema = schema.def.element;
-    else if (schema instanceof z.ZodObject) schema = shapeOf(schema)[String(part)] ?? schema;
-    else if (schema instanceof z.ZodRecord) schema = schema.def.valueType;
-  }
-  if (schema instanceof z.ZodPrefault) schema = schema.def.innerType;
-  return schema instanceof z.ZodObject ? Object.keys(schema.def.shape) : [];
-}
-
 function shapeOf(schema: z.ZodObject): Readonly<Record<string, z.core.$ZodType>> {
   return schema.def.shape;
 }

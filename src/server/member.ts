@@ -1,3 +1,4 @@
+import type { ClientTlsOptions } from '../transport/tls.ts';
 import type { Admission } from '../api/admission.ts';
 import type { ClusterView } from '../api/cluster-view.ts';
 import type { ConfigApi } from '../api/config-types.ts';
@@ -9,7 +10,6 @@ import type { ServiceView } from '../api/service-view.ts';
 import type { ReplicatedTrafficApi } from '../api/traffic-api.ts';
 import type { RegistryApi } from '../api/types.ts';
 import type { Access, AccessChange, AccessRefusal } from '../auth/access.ts';
-import type { ClientTlsOptions } from '../auth/connections.ts';
 import type { JwtVerifier } from '../auth/credentials.ts';
 import type { SpanSource } from '../base/call-span.ts';
 import { isLoopback } from '../base/loopback.ts';

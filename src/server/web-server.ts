@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http';
+import type { ClientTlsOptions } from '../transport/tls.ts';
 import { responseLimits } from '../api/response-limits.ts';
 import { ServiceCounts } from '../api/service-counts.ts';
-import { ClientIdentities, type ClientTlsOptions } from '../auth/connections.ts';
+import { ClientIdentities } from '../auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
 import { quotaKeyOf } from '../base/shared-quota.ts';

@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, TLSSocket } from 'node:tls';
+import { isLoopback } from '../base/loopback.ts';
 import type { Clock } from '../base/clock.ts';
 
 /** The certificate of a member, and the authorities that it trusts, as PEM. Each authority is one certificate. */
@@ -141,4 +142,16 @@ export function firstBytes(
     socket.off('readable', onReadable).off('error', onError).off('end', onError).off('close', release);
   };
   socket.on('readable', onReadable).on('error', onError).on('end', onError).on('close', release);
+}
+
+export interface ClientTlsOptions extends TlsOptions {
+  /** Clients need no certificate. */
+  readonly allowsAnonymous: boolean;
+  /** Plaintext from a loopback address is taken. False: it may come from a proxy. */
+  readonly allowsLocalPlaintext: boolean;
+}
+
+/** Whether a client may use this connection without TLS. */
+export function mayBePlaintext(tls: ClientTlsOptions, { remoteAddress = '' }: Socket): boolean {
+  return tls.allowsPlaintext || (tls.allowsLocalPlaintext && isLoopback(remoteAddress));
 }

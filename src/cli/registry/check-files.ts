@@ -47,11 +47,11 @@ export async function checkFile(bytes: Uint8Array, file: string, surroundings: S
 async function kindOf(text: string, file: string): Promise<FileKind> {
   const { gatewaySchema } = await import('../../gateway/config.ts');
   const { syncSchema } = await import('../../sync/config.ts');
-  const { keyNamesBelow } = await import('../../server/config-schema.ts');
+  const { configSchema } = await import('../../server/config-schema.ts');
   const groups = readYaml(text, file).flatMap(({ value }) => value);
   const keys = groups.flatMap((group) => (typeof group === 'object' && group !== null ? Object.keys(group) : []));
   const count = (known: readonly string[]): number => keys.filter((key) => known.includes(key)).length;
-  const members = count(keyNamesBelow([]));
+  const members = count(Object.keys(configSchema.shape));
   const instances = count(['instances', ...instanceFields]);
   const gateway = count(Object.keys(gatewaySchema.shape));
   // Members share some keys with gateways, and win a tie.

@@ -1,8 +1,8 @@
+import { nodeService } from '../../base/placed-id.ts';
 import { callableSet } from '../../base/choose-instances.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, WatchBatch } from '../../client/types.ts';
-import { nodeService } from '../../consul/written.ts';
 import { type Found, type News, type Source, SyncError } from '../connector.ts';
 
 /** Rollcall: the instances of one namespace. */
