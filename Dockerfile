@@ -1,5 +1,5 @@
 # One member of a Rollcall cluster: docker build -t rollcall .
-# Where no image can be pulled, scripts/base-image.sh makes both base images on this machine.
+# Where no image can be pulled, scripts/test/base-image.sh makes both base images on this machine.
 
 # What the member runs on: any Linux image with Node.js 20.19 or newer and glibc.
 ARG BASE=node:22-bookworm-slim
@@ -11,7 +11,7 @@ WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-RUN node --import tsx scripts/build.ts \
+RUN node --import tsx scripts/build/build.ts \
   && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM ${BASE}

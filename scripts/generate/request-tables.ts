@@ -1,5 +1,5 @@
 import { assert } from '../../src/base/assert.ts';
-import type { EnumText, FieldText, Interface, MessageText, TypeText } from '../docs-api/interface.ts';
+import type { EnumText, FieldText, Interface, MessageText, TypeText } from './docs-api/interface.ts';
 
 /** Numbers that a client chooses and gets back unchanged: they may exceed 2^53 - 1. */
 const opaqueFields: readonly string[] = [
@@ -10,7 +10,7 @@ const opaqueFields: readonly string[] = [
   'WatchCreate.watch_id',
 ];
 
-/** What src/api/strict-decoder.ts can read. Members of a oneof count as optional. */
+/** What src/registry/api/decoding/strict-decoder.ts can read. Members of a oneof count as optional. */
 const decodable: Readonly<Record<FieldText['label'], readonly string[]>> = {
   single: ['string', 'bool', 'uint32', 'uint64', 'bytes', 'enum', 'message'],
   optional: ['string', 'bool', 'uint32', 'uint64', 'message'],
@@ -35,7 +35,7 @@ ${enums.map(namesText).join('\n')}
 export interface CountsMax {
 ${messages.map(countsText).join('')}}
 
-/** The messages of requests, as \`MessageTable\`s of src/api. */
+/** The messages of requests, as \`MessageTable\`s of src/registry/api. */
 export function requestTables(max: CountsMax) {
 ${messages.map((message) => tablesText(message, typeOf)).join('')}
   return {
@@ -91,7 +91,10 @@ function shapeText(message: MessageText, field: FieldText, typeOf: ReadonlyMap<s
   const label = choice === '' ? field.label : 'optional';
   const kind = typeOf.get(type)?.kind ?? type;
   const isDecodable = decodable[label].includes(kind) && ['', 'string'].includes(keyType);
-  assert(isDecodable, `${pathOf(message, field)}: src/api/strict-decoder.ts cannot read this type in a request`);
+  assert(
+    isDecodable,
+    `${pathOf(message, field)}: src/registry/api/decoding/strict-decoder.ts cannot read this type in a request`,
+  );
   const shapeType = { single: kind, optional: kind, repeated: `${kind}s`, map: 'string-map' }[label];
   const parts = [`number: ${number}`, `type: '${shapeType}'`];
   if (label === 'optional' && kind !== 'message') parts.push("present: 'explicit'");

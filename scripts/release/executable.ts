@@ -9,7 +9,7 @@ import type protobuf from 'protobufjs';
 import { executableRoot } from '../../src/base/system-files.ts';
 import { packAsset, packOf, tellPosition } from '../../src/base/system-pack.ts';
 import { programFrame } from '../../src/base/system-program.ts';
-import { type BundledPackage, packagesOf } from '../licences.ts';
+import { type BundledPackage, packagesOf } from '../build/licences.ts';
 
 export type Architecture = 'x64' | 'arm64';
 
@@ -30,7 +30,7 @@ export const v8Flag = '--max-semi-space-size=16';
 
 const root = join(import.meta.dirname, '../..');
 const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
-const addonLoader = 'src/executable/level-addon.ts';
+const addonLoader = 'src/cli/executable/level-addon.ts';
 const addons = { x64: 'linux-x64/classic-level.node', arm64: 'linux-arm64/classic-level.armv8.node' };
 
 /** A Node.js that keeps its code in a shared library, as that of most distributions does, cannot take a program. */
@@ -99,7 +99,7 @@ async function bundleInto(outdir: string): Promise<readonly BundledPackage[]> {
   await build({ ...common, entryPoints: ['src/cli/launcher.cts'], define });
   const { metafile } = await build({
     ...common,
-    entryPoints: ['src/executable/level.ts', 'src/executable/packages.ts'],
+    entryPoints: ['src/cli/executable/level.ts', 'src/cli/executable/packages.ts'],
     plugins: [withoutFiles],
     banner: { js: programFrame.begin },
     footer: { js: programFrame.end },

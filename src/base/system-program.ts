@@ -53,7 +53,7 @@ export function runProgram(file: string): RunningProgram {
 type Packages = Readonly<Record<string, (() => unknown) | undefined>>;
 const bundles = new Map<string, Packages>();
 
-/** `require` for a file of this package. The executable has no node_modules, but the bundles of src/executable. */
+/** `require` for a file of this package. The executable has no node_modules, but the bundles of src/cli/executable. */
 export function requireOf(file: string): (name: string) => unknown {
   if (!isInExecutable(file)) return createRequire(file);
   return (name) => {

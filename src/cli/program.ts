@@ -9,7 +9,7 @@ import { fileErrorOf } from './file-error.ts';
 import type { OutputFormat } from './output/output.ts';
 import { Output } from './output/output.ts';
 import { packageVersion } from './package-version.ts';
-import { shownWord } from './output/shell-word.ts';
+import { shownWord } from '../format/shell-word.ts';
 
 const versionFlag = '--version';
 

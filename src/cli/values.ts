@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { InvalidArgumentError, Option } from 'commander';
 import { timerMsMax } from '../base/clock.ts';
-import { durationOf } from '../base/duration.ts';
+import { durationOf } from '../base/text/duration.ts';
 import { checkedAddresses, splitAddresses } from '../client/connection/addresses.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { Endpoint } from '../client/types.ts';

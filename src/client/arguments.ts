@@ -1,5 +1,5 @@
-import { policies } from '../balance/balancer.ts';
-import { misspelt } from '../base/nearest-name.ts';
+import { policies } from '../base/balance/balancer.ts';
+import { misspelt } from '../base/text/nearest-name.ts';
 import { ClientError } from './client-error.ts';
 import { fieldPath } from './input-checks.ts';
 

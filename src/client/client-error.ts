@@ -2,7 +2,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import type { Reason } from '../base/errors.ts';
 import { isReason, reasonCodes } from '../base/errors.ts';
-import { connectFailure } from '../base/connect-failure.ts';
+import { connectFailure } from '../base/net/connect-failure.ts';
 import { google } from '../gen/rollcall.js';
 
 /** Names of the gRPC status codes. */

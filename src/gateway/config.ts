@@ -1,10 +1,10 @@
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
-import { policies } from '../balance/balancer.ts';
+import { policies } from '../base/balance/balancer.ts';
 import { listOf } from '../base/checked-list.ts';
-import { FileError } from '../base/file-text.ts';
-import { problemsOf, readConfigText, readGroup } from '../server/config-document.ts';
+import { FileError } from '../base/text/file-text.ts';
+import { problemsOf, readConfigText, readGroup } from '../daemon/config/config-document.ts';
 import {
   choice,
   file,
@@ -15,9 +15,9 @@ import {
   optionalListenAddress,
   reachableAddress,
   wholeNumber,
-} from '../server/config-fields.ts';
-import { type Environment, expandPath } from '../server/data-directory.ts';
-import { tracingSchema } from '../server/tracing-config.ts';
+} from '../daemon/config/config-fields.ts';
+import { type Environment, expandPath } from '../daemon/config/data-directory.ts';
+import { tracingSchema } from '../daemon/config/tracing-config.ts';
 
 const example = 'cluster-configs/gateway.yaml';
 const rateMax = 1_000_000;

@@ -1,5 +1,5 @@
 import type { ClientRequest } from 'node:http';
-import { retryBounds } from '../balance/retries.ts';
+import { retryBounds } from '../base/balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { forgive } from '../client/resolve/forgiving-socket.ts';
 

@@ -2,9 +2,9 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
-import type { OpenAnswer, Prepare, Send } from './instance-answer.ts';
+import type { OpenAnswer, Prepare, Send } from './http/instance-answer.ts';
 import { InstanceProblem, Problem, soon } from './problem.ts';
-import { readBody } from './request-body.ts';
+import { readBody } from './http/request-body.ts';
 
 /** What callers can make the gateway hold by calls to all instances of a service. */
 export const dispatchBounds = {

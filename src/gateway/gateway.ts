@@ -3,29 +3,29 @@ import type { EventEmitter } from 'node:events';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
-import { RetryBudget } from '../balance/retries.ts';
+import { RetryBudget } from '../base/balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
-import { FileError } from '../base/file-text.ts';
+import { FileError } from '../base/text/file-text.ts';
 import type { Random } from '../base/random.ts';
 import { RollcallClient } from '../client/client.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
-import { HttpServer } from '../http/http-server.ts';
-import { operatingRoutes } from '../http/operating-routes.ts';
-import type { SpanExport } from '../telemetry/span-export.ts';
+import { HttpServer } from '../daemon/http/http-server.ts';
+import { operatingRoutes } from '../daemon/http/operating-routes.ts';
+import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { openCallers } from './caller-tokens.ts';
 import { RateLimit } from './known-callers.ts';
-import { type CertificateFiles, openCertificate } from './certificate-files.ts';
+import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
 import type { GatewayConfig } from './config.ts';
-import { openDoor } from './door.ts';
-import type { CallReport } from './call-record.ts';
-import { GatewayServer, type ServedService } from './gateway-server.ts';
+import { openDoor } from './listener/door.ts';
+import type { CallReport } from './telemetry/call-record.ts';
+import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
 import { type FarLegOf, openFarGateways } from './far-gateways.ts';
-import { GatewayMetrics } from './gateway-metrics.ts';
-import { GrpcCalls } from './grpc-calls.ts';
-import type { GrpcJson } from './grpc-json.ts';
-import { GrpcProxy } from './grpc-proxy.ts';
-import { createHttp2Server } from './http2-server.ts';
-import { PlainRoutes } from './plain-routes.ts';
+import { GatewayMetrics } from './telemetry/gateway-metrics.ts';
+import { GrpcCalls } from './grpc/grpc-calls.ts';
+import type { GrpcJson } from './grpc/grpc-json.ts';
+import { GrpcProxy } from './grpc/grpc-proxy.ts';
+import { createHttp2Server } from './listener/http2-server.ts';
+import { PlainRoutes } from './routes/plain-routes.ts';
 import { resolverOptions } from './selection.ts';
 
 /** How long a gateway that starts waits for the registry. */
@@ -85,7 +85,7 @@ export class Gateway {
     let loaded: Promise<GrpcJson> | undefined;
     // Loaded by the first call that needs it: few gateways do.
     const grpcJson = (): Promise<GrpcJson> =>
-      (loaded ??= import('./grpc-json.ts').then(({ GrpcJson }) => new GrpcJson(this.#grpc, clock, types)));
+      (loaded ??= import('./grpc/grpc-json.ts').then(({ GrpcJson }) => new GrpcJson(this.#grpc, clock, types)));
     const plain = new PlainRoutes({ client: this.#client, config, resolvers, grpcJson, clock });
     const pseudonym = `rollcall-${Buffer.from(random.bytes('pseudonym', 6)).toString('hex')}`;
     const { callers, files } = await usable('callers', openCallers(config, { clock, onRefused }));
@@ -158,7 +158,7 @@ export class Gateway {
   async #openSpans(metrics: GatewayMetrics): Promise<SpanExport | undefined> {
     const { clock, config, onWarning = () => undefined, random } = this.#options;
     if (config.tracing.endpoint === '') return undefined;
-    const { SpanExport } = await import('../telemetry/span-export.ts');
+    const { SpanExport } = await import('../daemon/telemetry/span-export.ts');
     return (this.#spans = new SpanExport({
       settings: config.tracing,
       resource: { 'service.name': 'rollcall-gateway', 'host.name': hostname() },
@@ -241,6 +241,6 @@ async function usable<Content>(key: string, opened: Promise<Content>): Promise<C
 async function typesOf({ services }: GatewayConfig): Promise<ReadonlyMap<string, FileRegistry>> {
   const named = Object.entries(services).filter(([, { protoFiles }]) => protoFiles.length > 0);
   if (named.length === 0) return new Map();
-  const { typesOfFiles } = await import('./proto-files.ts');
+  const { typesOfFiles } = await import('./grpc/proto-files.ts');
   return new Map(named.map(([name, { protoFiles }]) => [name, typesOfFiles(protoFiles)]));
 }

@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ResolvedEndpoint } from '../client/types.ts';
-import type { Network } from '../health/targets.ts';
-import { formatHostPort } from '../server/config-fields.ts';
-import { outsideOf } from './proxies.ts';
+import type { Network } from '../daemon/net/targets.ts';
+import { formatHostPort } from '../daemon/config/config-fields.ts';
+import { outsideOf } from './listener/proxies.ts';
 
 /** By lower-case names. */
 export type Headers = Record<string, string | string[] | undefined>;

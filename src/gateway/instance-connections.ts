@@ -2,10 +2,10 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect as speakHttp2 
 import type { OutgoingHttpHeaders } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
-import { retryBounds } from '../balance/retries.ts';
+import { retryBounds } from '../base/balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
-import { formatHostPort } from '../server/config-fields.ts';
-import { http2Bounds } from './http2-server.ts';
+import { formatHostPort } from '../daemon/config/config-fields.ts';
+import { http2Bounds } from './listener/http2-server.ts';
 import type { FarLeg } from './far-gateways.ts';
 
 interface Address {

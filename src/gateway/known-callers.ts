@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
-import { TokenBucket } from '../base/token-bucket.ts';
+import { TokenBucket } from '../base/limits/token-bucket.ts';
 import { Problem, soon } from './problem.ts';
 
 /** Who may call, and how often. */

@@ -1,5 +1,5 @@
 import { callFailure } from '../base/call-failure.ts';
-import { httpStatuses } from '../base/http-statuses.ts';
+import { httpStatuses } from '../base/net/http-statuses.ts';
 import type { ClientCode, ClientError } from '../client/client-error.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
 

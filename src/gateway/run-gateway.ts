@@ -1,9 +1,9 @@
 import { letPoolRest } from '../base/system-pool.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import { formatHostPort } from '../server/config-fields.ts';
-import { openLog } from '../telemetry/logger.ts';
-import { AccessLog } from './access-log.ts';
+import { formatHostPort } from '../daemon/config/config-fields.ts';
+import { openLog } from '../daemon/telemetry/logger.ts';
+import { AccessLog } from './telemetry/access-log.ts';
 import type { GatewayConfig } from './config.ts';
 import { Gateway } from './gateway.ts';
 

@@ -6,7 +6,7 @@ import type { ResolverOptions } from '../client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import type { InstanceFilter } from '../client/types.ts';
 import type { GatewayConfig } from './config.ts';
-import type { FormFields } from './form-fields.ts';
+import type { FormFields } from './routes/form-fields.ts';
 
 /** Parameters that say which instances of a service a caller wants. */
 export const conditionNames = ['version', 'protocol', 'zone', 'tag', 'meta.'] as const;

@@ -1,5 +1,5 @@
 import { type ServerResponse, STATUS_CODES } from 'node:http';
-import { writeExactly } from './exact-json.ts';
+import { writeExactly } from './grpc/exact-json.ts';
 import type { Problem } from './problem.ts';
 
 /** @param json May hold numbers of `parseExactly`. */

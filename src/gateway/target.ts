@@ -1,4 +1,4 @@
-import { parametersOf } from './form-fields.ts';
+import { parametersOf } from './routes/form-fields.ts';
 import { Problem } from './problem.ts';
 
 /** Routes of the gateway itself. A service with one of these names is reached below `/service/`. */

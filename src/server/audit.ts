@@ -1,7 +1,7 @@
-import type { AccessChange, AccessRefusal } from '../auth/access.ts';
+import type { AccessChange, AccessRefusal } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
-import { AuditLog } from '../telemetry/audit-log.ts';
-import { RateGate } from '../telemetry/rate-gate.ts';
+import { AuditLog } from './telemetry/audit-log.ts';
+import { RateGate } from './telemetry/rate-gate.ts';
 import type { LogLine } from './replica-log.ts';
 
 export interface AuditOptions {

@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { jwtAlgorithms } from '../auth/jwt-verifier.ts';
-import { clientIn, clientUri } from '../base/certificate-names.ts';
+import { jwtAlgorithms } from '../registry/auth/jwt-verifier.ts';
+import { clientIn, clientUri } from '../base/security/certificate-names.ts';
 import { listOf } from '../base/checked-list.ts';
-import { choice, file, needsQuotes } from './config-fields.ts';
+import { choice, file, needsQuotes } from '../daemon/config/config-fields.ts';
 import { addressProblem, type ConfiguredIssuer, keysAddress } from './jwt-keys.ts';
 
 const textUnitsMax = 1_024;

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { NewFile } from '../base/new-file.ts';
-import { enough } from '../replica/serving/full-disk.ts';
-import type { BackupPart } from '../replica/types.ts';
-import { readBackup } from '../storage/backup-file.ts';
-import { DiskSpace } from '../storage/disk-space.ts';
-import type { Disk } from '../storage/disk.ts';
-import { NodeDisk } from '../storage/node-disk.ts';
+import { enough } from '../core/replica/serving/full-disk.ts';
+import type { BackupPart } from '../core/replica/types.ts';
+import { readBackup } from '../core/storage/snapshots/backup-file.ts';
+import { DiskSpace } from '../core/storage/disk/disk-space.ts';
+import type { Disk } from '../core/storage/disk/disk.ts';
+import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 
 /** The free space is measured again after so many bytes: others write too. */
 const lookEveryBytes = 32 * 1024 * 1024;

@@ -1,6 +1,6 @@
-import { certificateTrouble } from '../base/certificate-age.ts';
+import { certificateTrouble } from '../base/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
-import type { MemberMetrics } from '../telemetry/metrics.ts';
+import type { MemberMetrics } from './telemetry/metrics.ts';
 import type { LogLine } from './replica-log.ts';
 import { TlsFiles, type TlsPaths } from './tls-files.ts';
 

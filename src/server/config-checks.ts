@@ -1,8 +1,8 @@
 import { isIPv4, isIPv6 } from 'node:net';
-import type { ConfigProblem } from './config-document.ts';
+import type { ConfigProblem } from '../daemon/config/config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
-import { isLoopback } from '../base/loopback.ts';
-import { formatHostPort } from './config-fields.ts';
+import { isLoopback } from '../base/net/loopback.ts';
+import { formatHostPort } from '../daemon/config/config-fields.ts';
 
 /** The valid keys of a configuration: the others have been reported already. */
 export interface PartialConfig {

@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
 import type * as z from 'zod';
-import type { FileProblem } from '../base/file-text.ts';
-import { FileError } from '../base/file-text.ts';
-import type { YamlDocument } from '../base/yaml-text.ts';
+import type { FileProblem } from '../base/text/file-text.ts';
+import { FileError } from '../base/text/file-text.ts';
+import type { YamlDocument } from '../base/text/yaml-text.ts';
 import type { PartialConfig } from './config-checks.ts';
 import { checkTogether, warningsOf } from './config-checks.ts';
-import { problemsOf, readGroup, type ConfigProblem } from './config-document.ts';
+import { problemsOf, readGroup, type ConfigProblem } from '../daemon/config/config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
 import { configSchema } from './config-schema.ts';
 

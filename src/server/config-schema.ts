@@ -1,13 +1,13 @@
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
-import { wireNames } from '../grpc/client-wire.ts';
-import { grpcLimits } from '../grpc/limits.ts';
-import { parseNetwork } from '../health/targets.ts';
+import { wireNames } from '../frontends/grpc/client-wire.ts';
+import { grpcLimits } from '../frontends/grpc/limits.ts';
+import { parseNetwork } from '../daemon/net/targets.ts';
 import { authSchema } from './auth-config.ts';
-import { apiBounds } from '../api/bounds.ts';
-import { raftDefaults } from '../raft/config.ts';
-import { segmentBytesDefault } from '../storage/segment.ts';
-import { watchBounds } from '../watch/watch-bounds.ts';
+import { apiBounds } from '../base/limits/bounds.ts';
+import { raftDefaults } from '../core/raft/config.ts';
+import { segmentBytesDefault } from '../core/storage/log/segment.ts';
+import { watchBounds } from '../core/watch/watch-bounds.ts';
 import {
   byteCount,
   choice,
@@ -25,8 +25,8 @@ import {
   optionalListenAddress,
   reachableAddress,
   wholeNumber,
-} from './config-fields.ts';
-import { tracingSchema } from './tracing-config.ts';
+} from '../daemon/config/config-fields.ts';
+import { tracingSchema } from '../daemon/config/tracing-config.ts';
 
 const kib = 1024;
 const mib = 1024 * kib;

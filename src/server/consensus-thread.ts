@@ -1,8 +1,8 @@
 import { MessageChannel } from 'node:worker_threads';
 import type { Clock } from '../base/clock.ts';
-import { RemoteConsensus } from '../replica/consensus/remote-consensus.ts';
-import type { ReplicaTimes } from '../replica/times.ts';
-import type { OnDiskWrite } from '../telemetry/measured-disk.ts';
+import { RemoteConsensus } from '../core/replica/consensus/remote-consensus.ts';
+import type { ReplicaTimes } from '../core/replica/times.ts';
+import type { OnDiskWrite } from './telemetry/measured-disk.ts';
 import type { ConsensusThreadData, ConsensusThreadStart } from './consensus-worker.ts';
 import { portEndpoint } from './thread-port.ts';
 import { takeWorker } from './worker-start.ts';

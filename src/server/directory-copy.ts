@@ -3,8 +3,8 @@ import { constants, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { StorageError } from '../base/errors.ts';
-import { type DirectoryLock, lockDirectory } from '../storage/directory-lock.ts';
-import { memberParts, newDirectory } from '../storage/new-directory.ts';
+import { type DirectoryLock, lockDirectory } from '../core/storage/directory/directory-lock.ts';
+import { memberParts, newDirectory } from '../core/storage/directory/new-directory.ts';
 
 /**
  * Lends a temporary copy of a data directory, and holds the lock of the original meanwhile. A dry run needs this

@@ -1,7 +1,7 @@
 import { access, constants, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { StorageError } from '../base/errors.ts';
-import { memberParts, newDirectory } from '../storage/new-directory.ts';
+import { memberParts, newDirectory } from '../core/storage/directory/new-directory.ts';
 
 /**
  * For commands that write a stopped member's files, which only their owner can read afterwards.

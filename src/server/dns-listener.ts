@@ -1,8 +1,8 @@
 import type { Clock } from '../base/clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import { DnsAnswerer } from '../dns/answerer.ts';
-import { DnsServer, type DnsServerOptions } from '../dns/dns-server.ts';
-import { GivenAnswers } from '../dns/given-answers.ts';
+import { DnsAnswerer } from '../frontends/dns/answerer.ts';
+import { DnsServer, type DnsServerOptions } from '../frontends/dns/dns-server.ts';
+import { GivenAnswers } from '../frontends/dns/given-answers.ts';
 import type { MemberConfig } from './config.ts';
 import type { Member } from './member.ts';
 

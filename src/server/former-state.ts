@@ -1,16 +1,16 @@
 import { createReadStream } from 'node:fs';
 import { StorageError } from '../base/errors.ts';
-import { isVoter, keepsQuorum, type MemberRecord, type Membership, membersOf } from '../raft/membership.ts';
-import { forState } from '../replica/serving/apply-loop.ts';
-import { type EntryName, formatEntryName, UnappliedEntryError } from '../replica/serving/skipped-entries.ts';
-import { baseOf, loadRegistry } from '../replica/recovery.ts';
-import type { ReplicaStorage } from '../replica/storage.ts';
-import { decodeBatch } from '../state-machine/command-codec.ts';
-import { RegistryState } from '../state-machine/registry-state.ts';
-import { type BackupHead, readBackup } from '../storage/backup-file.ts';
-import { membershipAfter } from '../storage/log-repair.ts';
-import { chunkBytesMax } from '../storage/snapshot-format.ts';
-import type { StateChange, StateMark } from '../storage/state-store.ts';
+import { isVoter, keepsQuorum, type MemberRecord, type Membership, membersOf } from '../core/raft/membership.ts';
+import { forState } from '../core/replica/serving/apply-loop.ts';
+import { type EntryName, formatEntryName, UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';
+import { baseOf, loadRegistry } from '../core/replica/recovery.ts';
+import type { ReplicaStorage } from '../core/replica/storage.ts';
+import { decodeBatch } from '../core/state-machine/codecs/command-codec.ts';
+import { RegistryState } from '../core/state-machine/registry-state.ts';
+import { type BackupHead, readBackup } from '../core/storage/snapshots/backup-file.ts';
+import { membershipAfter } from '../core/storage/log/log-repair.ts';
+import { chunkBytesMax } from '../core/storage/snapshots/snapshot-format.ts';
+import type { StateChange, StateMark } from '../core/storage/state/state-store.ts';
 import type { FormerState } from './new-cluster.ts';
 
 /** @throws BackupFileError for a file that is not a whole backup. */

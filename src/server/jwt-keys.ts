@@ -4,9 +4,9 @@ import { get as getPlain, type IncomingMessage } from 'node:http';
 import { get as getSecure, type RequestOptions } from 'node:https';
 import type { JSONWebKeySet } from 'jose';
 import * as z from 'zod';
-import { JwtVerifier, type JwtIssuer, type KeySource } from '../auth/jwt-verifier.ts';
+import { JwtVerifier, type JwtIssuer, type KeySource } from '../registry/auth/jwt-verifier.ts';
 import type { Clock, Timer } from '../base/clock.ts';
-import { isLoopback } from '../base/loopback.ts';
+import { isLoopback } from '../base/net/loopback.ts';
 import { certificatesIn } from './tls-files.ts';
 
 /** Where the JWK set of an issuer is. */

@@ -1,6 +1,6 @@
 import { SystemClock } from '../base/system-clock.ts';
-import type { InitialMember } from '../storage/directory-identity.ts';
-import { PeerProber } from '../transport/peer-prober.ts';
+import type { InitialMember } from '../core/storage/directory/directory-identity.ts';
+import { PeerProber } from '../core/transport/peer-prober.ts';
 
 /** Returns the members at whose peer address a process responds. */
 export async function listeningMembers(

@@ -1,4 +1,4 @@
-import { checkSpec } from '../api/parse-spec.ts';
+import { checkSpec } from '../registry/api/registry/parse-spec.ts';
 import { RollcallError } from '../base/errors.ts';
 
 const specPath = 'instance';

@@ -1,21 +1,21 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
-import { emptyPrefixHash } from '../base/hash.ts';
-import type { ConsensusStorage, ReplicaStorage, ServingStorage } from '../replica/storage.ts';
-import type { Disk } from '../storage/disk.ts';
-import type { MembershipRecord } from '../storage/entry-log.ts';
-import { DiskNote } from '../storage/disk-note.ts';
-import { DiskSpace } from '../storage/disk-space.ts';
-import { openHardState } from '../storage/hard-state-file.ts';
-import { openIdentity } from '../storage/identity-file.ts';
-import { type ReadLog, readLog } from '../storage/log-recovery.ts';
-import type { LogBase } from '../storage/log-types.ts';
+import { emptyPrefixHash } from '../base/encoding/hash.ts';
+import type { ConsensusStorage, ReplicaStorage, ServingStorage } from '../core/replica/storage.ts';
+import type { Disk } from '../core/storage/disk/disk.ts';
+import type { MembershipRecord } from '../core/storage/log/entry-log.ts';
+import { DiskNote } from '../core/storage/disk/disk-note.ts';
+import { DiskSpace } from '../core/storage/disk/disk-space.ts';
+import { openHardState } from '../core/storage/log/hard-state-file.ts';
+import { openIdentity } from '../core/storage/directory/identity-file.ts';
+import { type ReadLog, readLog } from '../core/storage/log/log-recovery.ts';
+import type { LogBase } from '../core/storage/log/log-types.ts';
 import { openLog } from './open-log.ts';
-import { SegmentedLog } from '../storage/segmented-log.ts';
-import { openStateDirectory } from '../storage/state-directory.ts';
-import type { StateEngine } from '../storage/state-engine.ts';
-import { rebuildState } from '../storage/state-rebuild.ts';
+import { SegmentedLog } from '../core/storage/log/segmented-log.ts';
+import { openStateDirectory } from '../core/storage/state/state-directory.ts';
+import type { StateEngine } from '../core/storage/state/state-engine.ts';
+import { rebuildState } from '../core/storage/state/state-rebuild.ts';
 
 export interface MemberStorageOptions {
   readonly clock: Clock;

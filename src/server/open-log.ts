@@ -1,14 +1,19 @@
 import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
-import type { LogOpening, OpenedLog } from '../replica/storage.ts';
-import type { Disk } from '../storage/disk.ts';
-import { DiskNote } from '../storage/disk-note.ts';
-import type { RecoveredLog } from '../storage/entry-log.ts';
-import { knownMark, type ReadLog } from '../storage/log-recovery.ts';
-import { beginLogAt, membershipAfter, removeSegmentsBefore, restartOfDamagedLog } from '../storage/log-repair.ts';
-import type { LogBase } from '../storage/log-types.ts';
-import { logDirectory } from '../storage/segment.ts';
-import { SegmentedLog } from '../storage/segmented-log.ts';
+import type { LogOpening, OpenedLog } from '../core/replica/storage.ts';
+import type { Disk } from '../core/storage/disk/disk.ts';
+import { DiskNote } from '../core/storage/disk/disk-note.ts';
+import type { RecoveredLog } from '../core/storage/log/entry-log.ts';
+import { knownMark, type ReadLog } from '../core/storage/log/log-recovery.ts';
+import {
+  beginLogAt,
+  membershipAfter,
+  removeSegmentsBefore,
+  restartOfDamagedLog,
+} from '../core/storage/log/log-repair.ts';
+import type { LogBase } from '../core/storage/log/log-types.ts';
+import { logDirectory } from '../core/storage/log/segment.ts';
+import { SegmentedLog } from '../core/storage/log/segmented-log.ts';
 
 export interface LogStorage {
   readonly clock: Clock;

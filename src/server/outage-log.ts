@@ -1,5 +1,5 @@
-import type { HealthReport } from '../http/health-report.ts';
-import type { ReplicaStatus } from '../replica/types.ts';
+import type { HealthReport } from '../frontends/http/health-report.ts';
+import type { ReplicaStatus } from '../core/replica/types.ts';
 import type { LogLine } from './replica-log.ts';
 
 export interface OutageLogOptions {

@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
-import type { Listener } from '../health/check-messages.ts';
-import { parseHostPort } from './config-fields.ts';
+import type { Listener } from '../registry/health/check-messages.ts';
+import { parseHostPort } from '../daemon/config/config-fields.ts';
 
 /**
  * Where others can reach a member, so that none of them checks its ports for an instance.

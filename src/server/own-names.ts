@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
-import type { TlsSource } from '../transport/tls.ts';
+import type { TlsSource } from '../daemon/net/tls.ts';
 import type { MemberConfig } from './config.ts';
-import { parseHostPort } from './config-fields.ts';
+import { parseHostPort } from '../daemon/config/config-fields.ts';
 
 /** Says whether a host name is one of this member: that of its configuration, or of its certificate. */
 export function ownNames(

@@ -2,9 +2,9 @@
 import { on } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { unpackRecords } from '../storage/flat-blocks.ts';
-import type { ThreadReader } from '../storage/level-state-store.ts';
-import type { TakePacked } from '../storage/state-store.ts';
+import { unpackRecords } from '../core/storage/state/flat-blocks.ts';
+import type { ThreadReader } from '../core/storage/state/level-state-store.ts';
+import type { TakePacked } from '../core/storage/state/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
 import { hasThreads, startReaderWorker } from './worker-start.ts';
 

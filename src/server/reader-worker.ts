@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { SystemClock } from '../base/system-clock.ts';
-import { LevelStateStore } from '../storage/level-state-store.ts';
+import { LevelStateStore } from '../core/storage/state/level-state-store.ts';
 
 /** To the owner: the records of a block, or 'end' after the last one. */
 export type FromReader = Uint8Array | 'end';

@@ -1,4 +1,4 @@
-import type { ReplicaEvent } from '../replica/events.ts';
+import type { ReplicaEvent } from '../core/replica/events.ts';
 
 type Level = 'debug' | 'info' | 'warn' | 'error';
 

@@ -1,5 +1,5 @@
-import { accessTableName, type ListedToken, rolesIn, tokensIn } from '../state-machine/access-table.ts';
-import { allDrains, drainTableName } from '../state-machine/drain-table.ts';
+import { accessTableName, type ListedToken, rolesIn, tokensIn } from '../core/state-machine/tables/access-table.ts';
+import { allDrains, drainTableName } from '../core/state-machine/tables/drain-table.ts';
 import type { NewCluster } from './new-cluster.ts';
 
 /** What a restored cluster has besides its instances: an operator should look through it before others use it. */

@@ -1,7 +1,7 @@
 import { StorageError } from '../base/errors.ts';
 import { configuredIdOf } from '../base/member-ids.ts';
-import { type MemberRecord, type Membership, membersOf } from '../raft/membership.ts';
-import type { InitialMember } from '../storage/directory-identity.ts';
+import { type MemberRecord, type Membership, membersOf } from '../core/raft/membership.ts';
+import type { InitialMember } from '../core/storage/directory/directory-identity.ts';
 
 /** The members of a restored cluster besides its first one, by their configured ids. */
 export interface RestoredMembers {

@@ -1,33 +1,33 @@
-import { remoteCounts } from '../api/fallback-reports.ts';
-import { countOverdueRoutes } from '../api/policies.ts';
+import { remoteCounts } from '../registry/api/traffic/fallback-reports.ts';
+import { countOverdueRoutes } from '../registry/api/traffic/policies.ts';
 import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
-import { shownProblem } from '../base/file-text.ts';
-import type { JwtVerifier } from '../auth/credentials.ts';
+import { shownProblem } from '../base/text/file-text.ts';
+import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
 import { echoMs, withoutEchoes } from '../base/system-signals.ts';
-import { isListenError, listenErrorText } from '../base/listen-error.ts';
+import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import type { DnsServer } from '../dns/dns-server.ts';
-import { type HealthReport, healthOf, isReady, waitingHealth } from '../http/health-report.ts';
-import { HttpServer } from '../http/http-server.ts';
-import { operatingRoutes } from '../http/operating-routes.ts';
-import type { RecordedMembership } from '../replica/membership/cluster-admin.ts';
-import type { ReplicaEvent } from '../replica/events.ts';
-import { UnappliedEntryError } from '../replica/serving/skipped-entries.ts';
-import { GrpcTelemetry } from '../telemetry/grpc-telemetry.ts';
-import { type Log, openLog } from '../telemetry/logger.ts';
-import { LoopMonitor } from '../telemetry/loop-monitor.ts';
-import { diskWriteRecorder } from '../telemetry/measured-disk.ts';
-import { MeshTelemetry } from '../telemetry/mesh-telemetry.ts';
-import { MemberMetrics } from '../telemetry/metrics.ts';
-import { countReplicaEvent } from '../telemetry/replica-metrics.ts';
-import type { SpanExport } from '../telemetry/span-export.ts';
+import type { DnsServer } from '../frontends/dns/dns-server.ts';
+import { type HealthReport, healthOf, isReady, waitingHealth } from '../frontends/http/health-report.ts';
+import { HttpServer } from '../daemon/http/http-server.ts';
+import { operatingRoutes } from '../daemon/http/operating-routes.ts';
+import type { RecordedMembership } from '../core/replica/membership/cluster-admin.ts';
+import type { ReplicaEvent } from '../core/replica/events.ts';
+import { UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';
+import { GrpcTelemetry } from './telemetry/grpc-telemetry.ts';
+import { type Log, openLog } from '../daemon/telemetry/logger.ts';
+import { LoopMonitor } from './telemetry/loop-monitor.ts';
+import { diskWriteRecorder } from './telemetry/measured-disk.ts';
+import { MeshTelemetry } from './telemetry/mesh-telemetry.ts';
+import { MemberMetrics } from './telemetry/metrics.ts';
+import { countReplicaEvent } from './telemetry/replica-metrics.ts';
+import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
-import { formatHostPort, type HostPort } from './config-fields.ts';
+import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
 import { checkAccess } from './directory-owner.ts';
 import { dnsServer } from './dns-listener.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
@@ -36,12 +36,12 @@ import { Member, type MemberTls } from './member.ts';
 import { OutageLog } from './outage-log.ts';
 import { ownNames } from './own-names.ts';
 import { type LogLine, logLineOf } from './replica-log.ts';
-import { NodeDisk } from '../storage/node-disk.ts';
+import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { awaitStartRoom } from './start-room.ts';
 import { ScheduledBackups } from './scheduled-backups.ts';
 import { priorityText } from './thread-priority.ts';
-import { configTableName } from '../state-machine/config-table.ts';
-import { sizeOfKeys } from '../state-machine/key-sessions.ts';
+import { configTableName } from '../core/state-machine/tables/config-table.ts';
+import { sizeOfKeys } from '../core/state-machine/tables/key-sessions.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
 
 export interface RunOptions {
@@ -294,7 +294,7 @@ class MemberRun {
   async #openSpans(): Promise<SpanExport | undefined> {
     const { memberId, tracing: settings } = this.#config;
     if (settings.endpoint === '') return undefined;
-    const { SpanExport } = await import('../telemetry/span-export.ts');
+    const { SpanExport } = await import('../daemon/telemetry/span-export.ts');
     return (this.#spans = new SpanExport({
       settings,
       resource: {

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import type { BackupPart } from '../replica/types.ts';
+import type { BackupPart } from '../core/replica/types.ts';
 import type { BackupDirectory } from './backup-directory.ts';
 import type { LogLine } from './replica-log.ts';
 

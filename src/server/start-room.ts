@@ -1,6 +1,6 @@
 import type { Clock } from '../base/clock.ts';
-import { DiskSpace } from '../storage/disk-space.ts';
-import type { Disk } from '../storage/disk.ts';
+import { DiskSpace } from '../core/storage/disk/disk-space.ts';
+import type { Disk } from '../core/storage/disk/disk.ts';
 
 const lookAgainMs = 1_000;
 

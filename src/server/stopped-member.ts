@@ -1,10 +1,10 @@
 import { SystemClock } from '../base/system-clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import type { ReplicaStorage } from '../replica/storage.ts';
-import { lockDirectory } from '../storage/directory-lock.ts';
-import { LevelStateEngine } from '../storage/level-state-engine.ts';
-import { takeNewDirectory } from '../storage/new-directory.ts';
-import { NodeDisk } from '../storage/node-disk.ts';
+import type { ReplicaStorage } from '../core/replica/storage.ts';
+import { lockDirectory } from '../core/storage/directory/directory-lock.ts';
+import { LevelStateEngine } from '../core/storage/state/level-state-engine.ts';
+import { takeNewDirectory } from '../core/storage/directory/new-directory.ts';
+import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import type { MemberConfig } from './config.ts';
 import { withDirectoryCopy } from './directory-copy.ts';
 import { checkAccess, checkOwner } from './directory-owner.ts';

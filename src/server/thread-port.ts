@@ -1,5 +1,5 @@
 import type { MessagePort } from 'node:worker_threads';
-import type { Endpoint } from '../replica/consensus/thread-link.ts';
+import type { Endpoint } from '../core/replica/consensus/thread-link.ts';
 
 /** An end over a port to another thread. */
 export function portEndpoint(port: MessagePort, close: () => void): Endpoint {

@@ -1,10 +1,10 @@
-import { memberIn, memberUri } from '../base/certificate-names.ts';
+import { memberIn, memberUri } from '../base/security/certificate-names.ts';
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
-import { pemParts } from '../base/pem.ts';
-import type { TlsMaterial, TlsSource } from '../transport/tls.ts';
+import { pemParts } from '../base/security/pem.ts';
+import type { TlsMaterial, TlsSource } from '../daemon/net/tls.ts';
 
 /** Absolute paths of PEM files. */
 export interface TlsPaths {

@@ -1,27 +1,27 @@
 import type { IncomingMessage } from 'node:http';
-import type { ClientTlsOptions } from '../transport/tls.ts';
-import { responseLimits } from '../api/response-limits.ts';
-import { ServiceCounts } from '../api/service-counts.ts';
-import { ClientIdentities } from '../auth/connections.ts';
-import { Credentials, type JwtVerifier } from '../auth/credentials.ts';
+import type { ClientTlsOptions } from '../daemon/net/tls.ts';
+import { responseLimits } from '../registry/api/response-limits.ts';
+import { ServiceCounts } from '../registry/api/registry/service-counts.ts';
+import { ClientIdentities } from '../registry/auth/connections.ts';
+import { Credentials, type JwtVerifier } from '../registry/auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
-import { quotaKeyOf } from '../base/shared-quota.ts';
+import { quotaKeyOf } from '../base/limits/shared-quota.ts';
 import { TimeSlices } from '../base/time-slices.ts';
-import type { ConsulFront, ConsulOptions } from '../consul/consul-front.ts';
-import { givenToken } from '../consul/given-token.ts';
-import { fileDescriptors } from '../grpc/file-descriptors.ts';
-import { renderBatch } from '../grpc/render-config.ts';
-import { callerOf } from '../http/caller-of.ts';
-import { eventPaths } from '../http/event-paths.ts';
-import { ForeignPages, type ForeignPagesOptions } from '../http/foreign-pages.ts';
-import { httpLimits, HttpServer } from '../http/http-server.ts';
-import type { JsonApiOptions } from '../http/json-api.ts';
-import type { JsonFront, JsonFrontOptions } from '../http/json-front.ts';
-import { pageRoutes } from '../http/page-route.ts';
-import { problemPage } from '../http/problems.ts';
-import { prometheusTargetsRoute } from '../http/prometheus-targets.ts';
-import { documentPath, type Route } from '../http/routes.ts';
-import { serviceMetricsRoutes } from '../http/service-metrics.ts';
+import type { ConsulFront, ConsulOptions } from '../frontends/consul/consul-front.ts';
+import { givenToken } from '../frontends/consul/given-token.ts';
+import { fileDescriptors } from '../frontends/grpc/file-descriptors.ts';
+import { renderBatch } from '../frontends/grpc/render-config.ts';
+import { callerOf } from '../frontends/http/caller-of.ts';
+import { eventPaths } from '../frontends/http/event-paths.ts';
+import { ForeignPages, type ForeignPagesOptions } from '../frontends/http/foreign-pages.ts';
+import { httpLimits, HttpServer } from '../daemon/http/http-server.ts';
+import type { JsonApiOptions } from '../frontends/http/json-api.ts';
+import type { JsonFront, JsonFrontOptions } from '../frontends/http/json-front.ts';
+import { pageRoutes } from '../frontends/http/page-route.ts';
+import { problemPage } from '../frontends/http/problems.ts';
+import { prometheusTargetsRoute } from '../frontends/http/prometheus-targets.ts';
+import { documentPath, type Route } from '../daemon/http/routes.ts';
+import { serviceMetricsRoutes } from '../frontends/http/service-metrics.ts';
 import type { Member } from './member.ts';
 
 export interface WebServerOptions {
@@ -141,7 +141,7 @@ function consulRoute(options: ConsulOptions): Route {
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
     tokenOf: givenToken,
     answer: async (request) => {
-      loaded ??= import('../consul/consul-front.ts').then(({ ConsulFront: Front }) => new Front(options));
+      loaded ??= import('../frontends/consul/consul-front.ts').then(({ ConsulFront: Front }) => new Front(options));
       return (await loaded).answer(request);
     },
   };
@@ -151,7 +151,7 @@ function consulRoute(options: ConsulOptions): Route {
 function jsonRoutes(options: JsonFrontOptions): readonly Route[] {
   let loaded: Promise<JsonFront> | undefined;
   const front = (): Promise<JsonFront> => {
-    loaded ??= import('../http/json-front.ts').then(({ JsonFront: Front }) => new Front(options));
+    loaded ??= import('../frontends/http/json-front.ts').then(({ JsonFront: Front }) => new Front(options));
     return loaded;
   };
   const methods = ['GET', 'HEAD', 'POST'];

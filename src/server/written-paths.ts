@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { readOnlyCodes } from '../storage/make-directories.ts';
+import { readOnlyCodes } from '../core/storage/disk/make-directories.ts';
 
 /**
  * Where a member writes what its configuration names; '': nowhere. A relative path begins in the folder of the

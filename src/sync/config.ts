@@ -2,10 +2,17 @@ import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
-import { FileError } from '../base/file-text.ts';
-import { problemsOf, readConfigText, readGroup } from '../server/config-document.ts';
-import { choice, duration, file, matching, optionalListenAddress, parseHostPort } from '../server/config-fields.ts';
-import { type Environment, expandPath } from '../server/data-directory.ts';
+import { FileError } from '../base/text/file-text.ts';
+import { problemsOf, readConfigText, readGroup } from '../daemon/config/config-document.ts';
+import {
+  choice,
+  duration,
+  file,
+  matching,
+  optionalListenAddress,
+  parseHostPort,
+} from '../daemon/config/config-fields.ts';
+import { type Environment, expandPath } from '../daemon/config/data-directory.ts';
 import { type Kind, kinds, targetKinds } from './kinds.ts';
 
 const example = 'cluster-configs/sync.yaml';

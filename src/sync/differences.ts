@@ -1,4 +1,4 @@
-import { originOf } from '../base/copy-marks.ts';
+import { originOf } from '../base/instances/copy-marks.ts';
 import {
   type Copy,
   type Found,
@@ -9,7 +9,7 @@ import {
   type Unusable,
 } from './connector.ts';
 import type { ServiceNames } from './names.ts';
-import type { LeftOut } from './status.ts';
+import type { LeftOut } from '../format/sync-status.ts';
 
 /** Copies of one service whose originals the source does not show. */
 export interface Orphans {

@@ -1,6 +1,6 @@
 import type { Copy } from './connector.ts';
 import type { Orphans } from './differences.ts';
-import type { HoldReason, Waiting } from './status.ts';
+import type { HoldReason, Waiting } from '../format/sync-status.ts';
 
 /** So many callable copies, and this share of all, are many. */
 const manyMin = 10;

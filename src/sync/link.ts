@@ -5,7 +5,7 @@ import { ClientError } from '../client/client-error.ts';
 import type { RollcallClient } from '../client/client.ts';
 import { pause } from '../client/connection/backoff.ts';
 import type { Lock } from '../client/locks/lock-types.ts';
-import type { Logger } from '../telemetry/logger.ts';
+import type { Logger } from '../daemon/telemetry/logger.ts';
 import type { RegistryConfig } from './config.ts';
 import type { Copy } from './connector.ts';
 import { Mirror, Owner } from './mirror.ts';
@@ -17,7 +17,7 @@ import {
   syncNamespace,
   type SyncStatus,
   waitingText,
-} from './status.ts';
+} from '../format/sync-status.ts';
 import { type Ways, waysOf } from './ways.ts';
 
 export interface LinkOptions {

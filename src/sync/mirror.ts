@@ -5,7 +5,7 @@ import { Differences, type Orphans } from './differences.ts';
 import { HeldRemovals } from './held-removals.ts';
 import { inLanes } from './lanes.ts';
 import type { ServiceNames } from './names.ts';
-import type { Direction, DirectionStatus } from './status.ts';
+import type { Direction, DirectionStatus } from '../format/sync-status.ts';
 
 /** One direction between Rollcall and another registry. */
 export interface Way {

@@ -6,7 +6,7 @@ import { type Copy, SyncError } from './connector.ts';
 import { Differences } from './differences.ts';
 import { lockRegistry } from './link.ts';
 import { Owner } from './mirror.ts';
-import { type Direction, directions, type LeftOut, syncNamespace } from './status.ts';
+import { type Direction, directions, type LeftOut, syncNamespace } from '../format/sync-status.ts';
 import { type Ways, waysOf } from './ways.ts';
 
 export interface OnceOptions {

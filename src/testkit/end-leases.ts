@@ -1,5 +1,5 @@
-import type { MemberReplica } from '../replica/member-replica.ts';
-import { metaOf } from '../state-machine/view-codec.ts';
+import type { MemberReplica } from '../core/replica/member-replica.ts';
+import { metaOf } from '../core/state-machine/codecs/view-codec.ts';
 import type { ExpireOptions } from './types.ts';
 
 const viewsPerPage = 1_000;

@@ -1,13 +1,13 @@
-import { apiBounds } from '../api/bounds.ts';
+import { apiBounds } from '../base/limits/bounds.ts';
 import type { Clock } from '../base/clock.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import type { GrpcObserver } from '../grpc/observer.ts';
-import { grpcLimits } from '../grpc/limits.ts';
-import { raftDefaults } from '../raft/config.ts';
+import type { GrpcObserver } from '../frontends/grpc/observer.ts';
+import { grpcLimits } from '../frontends/grpc/limits.ts';
+import { raftDefaults } from '../core/raft/config.ts';
 import { Member } from '../server/member.ts';
-import { segmentBytesDefault } from '../storage/segment.ts';
-import { watchBounds } from '../watch/watch-bounds.ts';
+import { segmentBytesDefault } from '../core/storage/log/segment.ts';
+import { watchBounds } from '../core/watch/watch-bounds.ts';
 
 const host = '127.0.0.1';
 const memberId = 'test';

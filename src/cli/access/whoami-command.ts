@@ -4,7 +4,7 @@ import { type CliIo, contextOf, withAnswers } from '../context.ts';
 import { enforcementText, momentOf } from './credential-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { parseRecords, parseVerb } from './role-command.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 
 const examples = `
 Examples:

@@ -1,4 +1,4 @@
-import { certificateTrouble } from '../../base/certificate-age.ts';
+import { certificateTrouble } from '../../base/security/certificate-age.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { Asked, ClusterView, FoundCluster } from './cluster-status.ts';
 import { furthest, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';

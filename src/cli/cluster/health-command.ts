@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { ClusterHealth, Verdict } from './cluster-health.ts';
 import { awaitsMembers, healthOf, verdictText } from './cluster-health.ts';

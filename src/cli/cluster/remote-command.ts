@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { RemoteReport } from '../../client/traffic/remote-types.ts';
@@ -11,7 +11,7 @@ import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { unreadFile } from '../given-file.ts';
 import { tableLines } from '../output/output.ts';
-import { fallbackLines, remoteTroubles } from '../output/remote-text.ts';
+import { fallbackLines, remoteTroubles } from '../../format/remote-text.ts';
 import { writtenBy } from '../output/written-by.ts';
 import { serviceText } from '../registry/policy-list.ts';
 import { parseServers, single } from '../values.ts';

@@ -2,8 +2,8 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import { fallbackLines, remoteTroubles } from '../output/remote-text.ts';
-import { isOverdue, reviewText } from '../output/route-text.ts';
+import { fallbackLines, remoteTroubles } from '../../format/remote-text.ts';
+import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
 
 /** Something that an operator should look at, though the cluster is well. */

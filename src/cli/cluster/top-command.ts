@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { kindOf, lagOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo, Screen } from '../context.ts';

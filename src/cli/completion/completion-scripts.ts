@@ -1,6 +1,6 @@
 import type { CommandModel, OptionModel, OptionValue } from './completion-model.ts';
 import { allCommands } from './completion-model.ts';
-import { shellWord } from '../output/shell-word.ts';
+import { shellWord } from '../../format/shell-word.ts';
 
 // What each shell reads. bash and zsh share tables of names, which are functions of plain sh; fish has a line a name.
 // Names of services and keys come from the registry, by hidden commands, which print nothing if they fail.

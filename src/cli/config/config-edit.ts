@@ -11,7 +11,7 @@ import { isText } from './config-text.ts';
 import { tellWritten, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 
 interface EditFlags {
   readonly reason?: string;

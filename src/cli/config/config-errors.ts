@@ -2,7 +2,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { type CliContext, withAnswers } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 
 /** Runs a change of a key. Advice after a failure is about keys, not about instances. */
 export async function withKeyAdvice<R>(

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { FileError, textOf } from '../../base/file-text.ts';
+import { FileError, textOf } from '../../base/text/file-text.ts';
 import { valuesFor } from '../../client/config/config-release.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
 import { applyBounds } from '../registry/apply-bounds.ts';

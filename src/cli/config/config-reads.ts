@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge } from '../../base/text/duration.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { isReached } from '../../client/config/config-release.ts';
 import type { ConfigEntry, ConfigFound } from '../../client/config/config-types.ts';
@@ -10,7 +10,7 @@ import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { counted } from '../output/render.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 import { formatBytes, parseInteger } from '../values.ts';
 
 interface ReadFlags {

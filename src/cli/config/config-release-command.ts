@@ -12,7 +12,7 @@ import { noSchemaText, tellWritten, withChangeOptions } from './config-writes.ts
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { keptFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 import { parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 

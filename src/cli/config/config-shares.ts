@@ -4,7 +4,7 @@ import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 
 // A release gives a share of the instances another value than the key has. Commands that change the key say so.
 

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { releasedKeyOf } from '../../client/config/next-key.ts';
 import type { JsonFields } from '../output/json-documents.ts';

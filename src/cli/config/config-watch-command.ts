@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { entryFields, revealText, shareText, valueText } from './config-text.ts';
 import { type CliIo, contextOf, silentMs, withClient } from '../context.ts';

@@ -7,7 +7,7 @@ import { noteRelease, refuseDuringRelease } from './config-shares.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { givenValue, type ValueFlags } from './config-value.ts';
-import { shownWord } from '../output/shell-word.ts';
+import { shownWord } from '../../format/shell-word.ts';
 import { parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 

@@ -1,4 +1,4 @@
-import type { Uint64 } from '../../base/wire-writer.ts';
+import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 
 type Flagged = Pick<ConfigEntry, 'flags' | 'consulFlags'>;

@@ -1,6 +1,6 @@
-import type { FileProblem } from '../../base/file-text.ts';
-import { FileError } from '../../base/file-text.ts';
-import { pastedMistake } from '../../base/pasted-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
+import { pastedMistake } from '../../base/text/pasted-text.ts';
 import type { PlacedKey } from './key-parts.ts';
 
 // Files named `.env`: no standard says how they are read, and the libraries differ. What they all read alike is read

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import type { FileProblem } from '../../base/file-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
 import { isLockFlags } from '../../base/key-flags.ts';
-import type { Path, YamlDocument } from '../../base/yaml-text.ts';
+import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { bytesOf, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';
 

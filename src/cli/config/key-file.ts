@@ -1,7 +1,7 @@
-import type { FileProblem } from '../../base/file-text.ts';
-import { FileError } from '../../base/file-text.ts';
-import type { Path, YamlDocument } from '../../base/yaml-text.ts';
-import { readYaml } from '../../base/yaml-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
+import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
+import { readYaml } from '../../base/text/yaml-text.ts';
 import { looksLikeEnv, parseDocker, parseEnv } from './env-text.ts';
 import { exportedKeys } from './foreign-keys.ts';
 import { bytesOf, type FileKey, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';

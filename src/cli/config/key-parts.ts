@@ -1,6 +1,6 @@
-import type { FileProblem } from '../../base/file-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
 import { flagsMax } from '../../base/key-flags.ts';
-import type { Uint64 } from '../../base/wire-writer.ts';
+import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 
 /** A key as a file declares it. */
 export interface FileKey {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { checkFailures } from '../../base/check-failures.ts';
+import { checkFailures } from '../../base/instances/check-failures.ts';
 
 // What the documents of json-documents.ts are made of, and what they say of instances.
 

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { directions, holdReasons } from '../../sync/status.ts';
+import { directions, holdReasons } from '../../format/sync-status.ts';
 import { count, document, flag, list, part, text } from './json-parts.ts';
 
 // What `rollcall sync`, `import` and `export` print with `--output json`.

@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream';
-import { printable, printableJson } from '../../base/printable.ts';
+import { printable, printableJson } from '../../base/text/printable.ts';
 import type { JsonDocumentName, JsonFields } from './json-documents.ts';
 
 export type OutputFormat = 'table' | 'json';

@@ -1,6 +1,6 @@
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { Instance, RemovalCause, WatchEvent } from '../../client/types.ts';
-import { stateText } from './callable-text.ts';
+import { stateText } from '../../format/callable-text.ts';
 import type { Column } from './output.ts';
 import { formatEndpoint } from '../values.ts';
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { FileError, shownProblem, textOf } from '../../base/file-text.ts';
+import { FileError, shownProblem, textOf } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { BatchRegistered } from '../../client/types.ts';

@@ -1,10 +1,10 @@
 import * as z from 'zod';
 import { listOf } from '../../base/checked-list.ts';
-import type { FileProblem } from '../../base/file-text.ts';
-import { FileError } from '../../base/file-text.ts';
-import { insteadOf } from '../../base/nearest-name.ts';
-import type { Path, YamlDocument } from '../../base/yaml-text.ts';
-import { readYaml, shownPath } from '../../base/yaml-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
+import { insteadOf } from '../../base/text/nearest-name.ts';
+import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
+import { readYaml, shownPath } from '../../base/text/yaml-text.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import { encodedSpec } from '../../client/session/session-operations.ts';

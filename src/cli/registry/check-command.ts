@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { FileProblem } from '../../base/file-text.ts';
-import { shownProblem } from '../../base/file-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
+import { shownProblem } from '../../base/text/file-text.ts';
 import { applyBounds } from './apply-bounds.ts';
 import type { Checked } from './check-files.ts';
 import type { CliContext, CliIo } from '../context.ts';

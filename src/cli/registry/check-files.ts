@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { certificateTrouble } from '../../base/certificate-age.ts';
+import { certificateTrouble } from '../../base/security/certificate-age.ts';
 import { StorageError } from '../../base/errors.ts';
-import type { FileProblem } from '../../base/file-text.ts';
-import { FileError, textOf } from '../../base/file-text.ts';
+import type { FileProblem } from '../../base/text/file-text.ts';
+import { FileError, textOf } from '../../base/text/file-text.ts';
 import { SystemClock } from '../../base/system-clock.ts';
-import { readYaml } from '../../base/yaml-text.ts';
+import { readYaml } from '../../base/text/yaml-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { counted } from '../output/render.ts';
 import type { Declared } from './apply-file.ts';

@@ -4,7 +4,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { DrainSelector } from '../../client/types.ts';
 import { type Behind, watchersBehind, watcherText } from './acknowledgement.ts';
 import { tellCallers } from './map-command.ts';
-import { coveredText, selectorOption } from '../output/callable-text.ts';
+import { coveredText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';

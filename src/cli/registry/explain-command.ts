@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
-import { originOf } from '../../base/copy-marks.ts';
-import { formatAge } from '../../base/duration.ts';
-import { printable } from '../../base/printable.ts';
+import { originOf } from '../../base/instances/copy-marks.ts';
+import { formatAge } from '../../base/text/duration.ts';
+import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { Explained, InstanceReport } from '../../client/types.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
-import { coveredText, drainText, isPortless, selectorOption, stateText } from '../output/callable-text.ts';
+import { coveredText, drainText, isPortless, selectorOption, stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
-import { fallbackLines } from '../output/remote-text.ts';
+import { fallbackLines } from '../../format/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
 
 const examples = `

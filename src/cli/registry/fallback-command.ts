@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Fallback } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { fallbackLines } from '../output/remote-text.ts';
+import { fallbackLines } from '../../format/remote-text.ts';
 import { parseInteger } from '../values.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 

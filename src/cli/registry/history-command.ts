@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Change, History } from '../../client/types.ts';
-import { stateText } from '../output/callable-text.ts';
+import { stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { causeText, counted } from '../output/render.ts';

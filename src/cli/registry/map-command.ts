@@ -3,7 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { MapArrow } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
-import { callerText, figuresOf, shortName } from '../output/map-text.ts';
+import { callerText, figuresOf, shortName } from '../../format/map-text.ts';
 import type { Column } from '../output/output.ts';
 
 const examples = `

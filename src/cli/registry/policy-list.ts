@@ -3,7 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
 import type { CliContext } from '../context.ts';
 import { tableLines } from '../output/output.ts';
-import { orderedText } from '../output/route-text.ts';
+import { orderedText } from '../../format/route-text.ts';
 import { writtenBy } from '../output/written-by.ts';
 
 /** One kind of policy, as its command shows it. */

@@ -1,10 +1,10 @@
 import { isIPv6 } from 'node:net';
 import type { Command } from 'commander';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge } from '../../base/text/duration.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Instance, Resolved, ResolvedEndpoint } from '../../client/types.ts';
-import { isPortless, stateText } from '../output/callable-text.ts';
+import { isPortless, stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type ContentFlags, filterOf, withContentOptions } from './filter-options.ts';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { durationOf } from '../../base/duration.ts';
-import { printable } from '../../base/printable.ts';
+import { durationOf } from '../../base/text/duration.ts';
+import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
@@ -10,7 +10,7 @@ import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../output/render.ts';
-import { orderedText, reviewText, shareText, shareWords, versionCalls } from '../output/route-text.ts';
+import { orderedText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 

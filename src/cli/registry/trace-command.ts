@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge } from '../../base/text/duration.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Resolved } from '../../client/types.ts';

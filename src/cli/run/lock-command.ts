@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge } from '../../base/text/duration.ts';
 import { clientLimits } from '../../client/limits.ts';
 import type { ListedLock } from '../../client/locks/lock-types.ts';
 import type { CliIo } from '../context.ts';

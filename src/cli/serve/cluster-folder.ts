@@ -1,8 +1,8 @@
-import { clientIn, clientUri, memberIn, memberUri } from '../../base/certificate-names.ts';
+import { clientIn, clientUri, memberIn, memberUri } from '../../base/security/certificate-names.ts';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pemParts } from '../../base/pem.ts';
+import { pemParts } from '../../base/security/pem.ts';
 import { type Issued, issue, newAuthority } from './authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
-import { FileError } from '../../base/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { ReadyInfo } from '../../server/run-member.ts';
 import { startWorkerEarly } from '../../server/worker-start.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { FileError } from '../../base/file-text.ts';
-import { isListenError, listenErrorText } from '../../base/listen-error.ts';
+import { FileError } from '../../base/text/file-text.ts';
+import { isListenError, listenErrorText } from '../../base/net/listen-error.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { CliIo } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';

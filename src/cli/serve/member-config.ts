@@ -1,4 +1,4 @@
-import { FileError } from '../../base/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { CliIo } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';

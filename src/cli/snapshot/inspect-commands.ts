@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 import { chunksOf } from './snapshot-file.ts';
 import { contentRows, tellContent } from './snapshot-text.ts';

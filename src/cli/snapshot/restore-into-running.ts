@@ -1,4 +1,4 @@
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { type CliContext, withAnswers } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';

@@ -1,11 +1,11 @@
 import { levelProblem, supportedLevels } from '../../base/feature-levels.ts';
-import { accessTableName } from '../../state-machine/access-table.ts';
-import { configTableName } from '../../state-machine/config-table.ts';
-import { parseKey } from '../../state-machine/keys.ts';
-import { lockTableName } from '../../state-machine/lock-table.ts';
-import { metaOf } from '../../state-machine/view-codec.ts';
-import { BackupFileError, type BackupHead, readBackup } from '../../storage/backup-file.ts';
-import type { StateChange } from '../../storage/state-store.ts';
+import { accessTableName } from '../../core/state-machine/tables/access-table.ts';
+import { configTableName } from '../../core/state-machine/tables/config-table.ts';
+import { parseKey } from '../../core/state-machine/keys.ts';
+import { lockTableName } from '../../core/state-machine/tables/lock-table.ts';
+import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
+import { BackupFileError, type BackupHead, readBackup } from '../../core/storage/snapshots/backup-file.ts';
+import type { StateChange } from '../../core/storage/state/state-store.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 

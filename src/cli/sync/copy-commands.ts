@@ -1,10 +1,10 @@
 // `import` and `export`: what a sync does, once.
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { RegistryConfig } from '../../sync/config.ts';
 import { kinds, targetKinds } from '../../sync/kinds.ts';
 import type { Copied } from '../../sync/once.ts';
-import { type Direction, wayText } from '../../sync/status.ts';
+import { type Direction, wayText } from '../../format/sync-status.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';

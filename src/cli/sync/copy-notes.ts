@@ -1,4 +1,4 @@
-import { originOf, syncKey } from '../../base/copy-marks.ts';
+import { originOf, syncKey } from '../../base/instances/copy-marks.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainSelector } from '../../client/types.ts';

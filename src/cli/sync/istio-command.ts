@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
-import { printableJson } from '../../base/printable.ts';
+import { printableJson } from '../../base/text/printable.ts';
 import { checkWithin } from '../../client/input-checks.ts';
 import type { Instance, ResolvedEndpoint } from '../../client/types.ts';
 import { type CliIo, contextOf, withAnswers } from '../context.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import {
   ageText,
@@ -9,7 +9,7 @@ import {
   type SyncStatus,
   waitingText,
   wayText,
-} from '../../sync/status.ts';
+} from '../../format/sync-status.ts';
 import { type CliIo, contextOf, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';

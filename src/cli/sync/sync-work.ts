@@ -1,5 +1,5 @@
 // What the commands that reach other registries share.
-import { FileError } from '../../base/file-text.ts';
+import { FileError } from '../../base/text/file-text.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RegistryConfig, SyncConfig } from '../../sync/config.ts';
 import { type Copy, SyncError } from '../../sync/connector.ts';

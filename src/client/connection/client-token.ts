@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs';
-import { isLoopback } from '../../base/loopback.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
 import { environmentValue } from '../../base/system-environment.ts';
 import { hostOf } from './addresses.ts';
 import { ClientError } from '../client-error.ts';

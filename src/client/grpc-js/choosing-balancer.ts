@@ -1,8 +1,8 @@
 import type { experimental, Metadata } from '@grpc/grpc-js';
 import { isDeepStrictEqual } from 'node:util';
-import type { Outcome } from '../../balance/balancer.ts';
+import type { Outcome } from '../../base/balance/balancer.ts';
 import { must } from '../../base/assert.ts';
-import { connectFailure } from '../../base/connect-failure.ts';
+import { connectFailure } from '../../base/net/connect-failure.ts';
 import { type BalancerArguments, endpointsOf, type Grpc } from './grpc-module.ts';
 import { readLoad } from './load-trailer.ts';
 

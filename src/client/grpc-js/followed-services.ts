@@ -1,5 +1,5 @@
 import type { Metadata } from '@grpc/grpc-js';
-import type { Outcome } from '../../balance/balancer.ts';
+import type { Outcome } from '../../base/balance/balancer.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { RollcallClient } from '../client.ts';
 import { clientLimits } from '../limits.ts';

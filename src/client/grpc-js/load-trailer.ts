@@ -1,6 +1,6 @@
 import type { Metadata } from '@grpc/grpc-js';
-import type { LoadReport } from '../../balance/load-report.ts';
-import { WireError, WireReader } from '../../base/wire-reader.ts';
+import type { LoadReport } from '../../base/balance/load-report.ts';
+import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 
 /** As ORCA defines it, the load reports of gRPC and Envoy: an encoded `xds.data.orca.v3.OrcaLoadReport`. */
 export const trailerKey = 'endpoint-load-metrics-bin';

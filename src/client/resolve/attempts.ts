@@ -1,4 +1,4 @@
-import { retryBounds, type RetryBudget } from '../../balance/retries.ts';
+import { retryBounds, type RetryBudget } from '../../base/balance/retries.ts';
 import type { CallSpan } from '../../base/call-span.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { gatewayProtocol } from './fallback-places.ts';

@@ -1,6 +1,6 @@
-import type { Target } from '../../balance/balancer.ts';
-import type { TargetPart } from '../../balance/routed-balancer.ts';
-import { type CallableSet, type Choosable, chooseFrom, subsetWeights } from '../../base/choose-instances.ts';
+import type { Target } from '../../base/balance/balancer.ts';
+import type { TargetPart } from '../../base/balance/routed-balancer.ts';
+import { type CallableSet, type Choosable, chooseFrom, subsetWeights } from '../../base/instances/choose-instances.ts';
 import { routeParts } from '../../base/route-parts.ts';
 import { gatewayProtocol } from './fallback-places.ts';
 

@@ -1,5 +1,5 @@
-import { type Choosable, copyLasting, idHashOf } from '../../base/choose-instances.ts';
-import { originOf } from '../../base/copy-marks.ts';
+import { type Choosable, copyLasting, idHashOf } from '../../base/instances/choose-instances.ts';
+import { originOf } from '../../base/instances/copy-marks.ts';
 import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 

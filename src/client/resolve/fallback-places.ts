@@ -1,5 +1,5 @@
-import { callableSet } from '../../base/choose-instances.ts';
-import { countCallable, type Place } from '../../base/fallback.ts';
+import { callableSet } from '../../base/instances/choose-instances.ts';
+import { countCallable, type Place } from '../../base/instances/fallback.ts';
 import type { Instance } from '../types.ts';
 import { type Candidate, candidateOf } from './choosable.ts';
 import type { ResolverOptions } from './resolver-types.ts';

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import type { CallableSet } from '../../base/choose-instances.ts';
+import type { CallableSet } from '../../base/instances/choose-instances.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { countCallable, type Place, Recovery, withFallback } from '../../base/fallback.ts';
+import { countCallable, type Place, Recovery, withFallback } from '../../base/instances/fallback.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { WatchedSetOptions } from '../types.ts';

@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import type * as Undici from 'undici';
-import { retryBounds } from '../../balance/retries.ts';
+import { retryBounds } from '../../base/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 
 /** Headers of an answer, as many as the gateway takes from callers. */

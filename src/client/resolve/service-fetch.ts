@@ -1,6 +1,6 @@
 import { isErrored } from 'node:stream';
 import type { Agent } from 'undici';
-import { isIdempotent, isUnavailable, RetryBudget } from '../../balance/retries.ts';
+import { isIdempotent, isUnavailable, RetryBudget } from '../../base/balance/retries.ts';
 import { callFailure } from '../../base/call-failure.ts';
 import { type CallSpan, tracedMethod } from '../../base/call-span.ts';
 import { SystemClock } from '../../base/system-clock.ts';

@@ -1,6 +1,6 @@
 import { unreachable } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
-import { WireWriter } from '../../base/wire-writer.ts';
+import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { ClientError } from '../client-error.ts';
 import { toSpec } from '../convert.ts';

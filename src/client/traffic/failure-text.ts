@@ -1,1 +1,1 @@
-export { failureText } from '../../base/check-failures.ts';
+export { failureText } from '../../base/instances/check-failures.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { idHashOf } from '../../base/choose-instances.ts';
-import { clusterKey, syncKey } from '../../base/copy-marks.ts';
+import { idHashOf } from '../../base/instances/choose-instances.ts';
+import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
 import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
 import { inLanes } from '../lanes.ts';
 import { askConsul, checkAnonymous, consulCheck, consulService, copyNodePrefix } from './consul-answers.ts';

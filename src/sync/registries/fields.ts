@@ -1,6 +1,6 @@
 // What records of several registries have in common.
 import * as z from 'zod';
-import { parseHostPort } from '../../server/config-fields.ts';
+import { parseHostPort } from '../../daemon/config/config-fields.ts';
 import type { Endpoint } from '../../client/types.ts';
 import type { Original } from '../connector.ts';
 

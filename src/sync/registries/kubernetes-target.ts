@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as z from 'zod';
-import { clusterKey, syncKey } from '../../base/copy-marks.ts';
+import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
 import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
 import { inLanes } from '../lanes.ts';
 import { maybeList, maybeText, pairs } from './fields.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { formatHostPort } from '../../server/config-fields.ts';
+import { formatHostPort } from '../../daemon/config/config-fields.ts';
 import { type Found, type Source, SyncError } from '../connector.ts';
 import { inLanes } from '../lanes.ts';
 import { described, maybeList, maybeText, pairs } from './fields.ts';

@@ -1,10 +1,10 @@
 // An original of another registry as an instance of Rollcall. What does not fit is dropped, so that it can be called.
 import { createHash } from 'node:crypto';
-import { apiBounds } from '../../api/bounds.ts';
-import { checkAddress, checkService } from '../../api/field-checks.ts';
-import { originKey, syncKey } from '../../base/copy-marks.ts';
+import { apiBounds } from '../../base/limits/bounds.ts';
+import { checkAddress, checkService } from '../../base/limits/field-checks.ts';
+import { originKey, syncKey } from '../../base/instances/copy-marks.ts';
 import { RollcallError } from '../../base/errors.ts';
-import { placedId } from '../../base/placed-id.ts';
+import { placedId } from '../../base/instances/placed-id.ts';
 import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
 import type { Copy, Original, Unusable } from '../connector.ts';
 

@@ -1,5 +1,5 @@
-import { apiBounds } from '../../api/bounds.ts';
-import { syncKey } from '../../base/copy-marks.ts';
+import { apiBounds } from '../../base/limits/bounds.ts';
+import { syncKey } from '../../base/instances/copy-marks.ts';
 import { ClientError, type ClientReason } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput, Lifetime } from '../../client/types.ts';

@@ -1,6 +1,6 @@
 // How programs register in ZooKeeper: a node for each service below a base, and below it a node for each instance.
 import * as z from 'zod';
-import { formatHostPort } from '../../server/config-fields.ts';
+import { formatHostPort } from '../../daemon/config/config-fields.ts';
 import type { Found } from '../connector.ts';
 import { described, endpointAt, maybeList, pairs, webEndpoints } from './fields.ts';
 import { jsonIn } from './remote-http.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
-import { HealthService } from '../../../src/grpc/health-service.ts';
+import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
 
 const closing: (() => void)[] = [];

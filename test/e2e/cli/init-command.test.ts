@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { memberUri } from '../../../src/base/certificate-names.ts';
+import { memberUri } from '../../../src/base/security/certificate-names.ts';
 import { authorityDays, issue, newAuthority } from '../../../src/cli/serve/authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { GatewayMetrics } from '../../../src/gateway/gateway-metrics.ts';
+import { GatewayMetrics } from '../../../src/gateway/telemetry/gateway-metrics.ts';
 import { SyncMetrics } from '../../../src/sync/sync-metrics.ts';
 import { readText } from '../../kit/project/project.ts';
 import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';

@@ -1,8 +1,8 @@
 // The requests of corpus.txt: kept for good, sent as they are and with changes.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CorpusEntry } from '../../../scripts/fuzz/cases.ts';
-import { loadMethods } from '../../../scripts/fuzz/proto-methods.ts';
+import type { CorpusEntry } from '../../kit/fuzz/cases.ts';
+import { loadMethods } from '../../kit/fuzz/proto-methods.ts';
 
 const methods = loadMethods().own.map(({ name }) => name);
 

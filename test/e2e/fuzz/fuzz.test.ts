@@ -1,17 +1,17 @@
 // The corpus, and two thousand requests of a fixed seed, against a real member: no crash, every answer typed, and
-// nothing left behind. scripts/fuzz.ts sends the same by the million to three members.
+// nothing left behind. scripts/test/fuzz.ts sends the same by the million to three members.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import type { World } from '../../../scripts/fuzz/cases.ts';
-import { callCases } from '../../../scripts/fuzz/call-cases.ts';
-import { Draw } from '../../../scripts/fuzz/draw.ts';
-import { FuzzRun, withoutChecks } from '../../../scripts/fuzz/fuzz-run.ts';
-import { misuseCases } from '../../../scripts/fuzz/misuse-cases.ts';
-import { sumOf } from '../../../scripts/fuzz/vitals.ts';
-import { FuzzWorld } from '../../../scripts/fuzz/world.ts';
+import type { World } from '../../kit/fuzz/cases.ts';
+import { callCases } from '../../kit/fuzz/call-cases.ts';
+import { Draw } from '../../kit/fuzz/draw.ts';
+import { FuzzRun, withoutChecks } from '../../kit/fuzz/fuzz-run.ts';
+import { misuseCases } from '../../kit/fuzz/misuse-cases.ts';
+import { sumOf } from '../../kit/fuzz/vitals.ts';
+import { FuzzWorld } from '../../kit/fuzz/world.ts';
 import { must } from '../../../src/base/assert.ts';
 import { corpus } from './corpus.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import descriptor from 'protobufjs/ext/descriptor.js';
 import { describe, expect, it } from 'vitest';
-import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
+import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
 import { root } from '../../kit/project/project.ts';
 
 type File = descriptor.IFileDescriptorProto;

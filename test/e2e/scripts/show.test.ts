@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { waitFor } from '../../kit/processes/process-cluster.ts';
-import { isAlive, readRunRecord } from '../../../scripts/show/run-record.ts';
-import { steps } from '../../../scripts/show/steps.ts';
+import { isAlive, readRunRecord } from '../../../scripts/demo/run-record.ts';
+import { steps } from '../../../scripts/demo/steps.ts';
 import { root } from '../../kit/project/project.ts';
 
-/** One run of scripts/show.ts and what it has printed so far. */
+/** One run of scripts/demo/demo.ts and what it has printed so far. */
 class ShowProcess {
   output = '';
   readonly #child: ChildProcess;
@@ -17,7 +17,7 @@ class ShowProcess {
 
   constructor(args: readonly string[]) {
     const { NO_COLOR: _unset, ...env } = process.env;
-    const script = join(root, 'scripts/show.ts');
+    const script = join(root, 'scripts/demo/demo.ts');
     this.#child = spawn(process.execPath, ['--import', import.meta.resolve('tsx'), script, ...args], {
       cwd: root,
       env,
@@ -65,8 +65,8 @@ describe('npm start', () => {
 
   beforeAll(() => {
     if (existsSync(join(root, 'dist/cli/launcher.cjs'))) return;
-    const built = spawnSync(process.execPath, ['--import', 'tsx', 'scripts/build.ts'], { cwd: root });
-    if (built.status !== 0) throw new Error(`scripts/build.ts: ${String(built.stderr)}`);
+    const built = spawnSync(process.execPath, ['--import', 'tsx', 'scripts/build/build.ts'], { cwd: root });
+    if (built.status !== 0) throw new Error(`scripts/build/build.ts: ${String(built.stderr)}`);
   });
 
   beforeEach(() => {

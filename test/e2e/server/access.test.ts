@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type GuardedMethod, permissions } from '../../../src/auth/permissions.ts';
+import { type GuardedMethod, permissions } from '../../../src/registry/auth/permissions.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { RegistrationOptions } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';

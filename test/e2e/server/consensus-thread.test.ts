@@ -78,7 +78,7 @@ describe('a consensus thread that ends by itself', () => {
     const program = `
       import { startConsensusThread } from '${root}/src/server/consensus-thread.ts';
       import { SystemClock } from '${root}/src/base/system-clock.ts';
-      import { replicaTimes } from '${root}/src/replica/times.ts';
+      import { replicaTimes } from '${root}/src/core/replica/times.ts';
       const ticks = { tickMs: 50, heartbeatTicks: 2, electionTicksMin: 10, electionTicksMax: 20 };
       const where = { memberId: 'a', dataDirectory: '/dev/null/no', segmentBytes: 4194304, host: '127.0.0.1', port: 0 };
       const consensus = startConsensusThread({

@@ -2,10 +2,10 @@
 import { fromBinary, type JsonObject, toJson } from '@bufbuild/protobuf';
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { GuardedMethod } from '../../../src/auth/permissions.ts';
-import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
-import { apiTypesOf } from '../../../src/http/api-types.ts';
-import { eventPaths } from '../../../src/http/event-paths.ts';
+import type { GuardedMethod } from '../../../src/registry/auth/permissions.ts';
+import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
+import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
+import { eventPaths } from '../../../src/frontends/http/event-paths.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { waitFor } from '../../kit/processes/process-cluster.ts';
 import { requests } from './requests.ts';

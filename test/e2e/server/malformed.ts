@@ -1,8 +1,8 @@
 // Requests that are wrong in one field, made from the tables of all fields, so that no field is forgotten.
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { FieldShape, MessageTable } from '../../../src/api/message-table.ts';
-import { tables } from '../../../src/api/request-tables.ts';
+import type { FieldShape, MessageTable } from '../../../src/registry/api/decoding/message-table.ts';
+import { tables } from '../../../src/registry/api/decoding/request-tables.ts';
 
 const { v1 } = rollcall;
 

@@ -1,4 +1,4 @@
-import type { GuardedMethod } from '../../../src/auth/permissions.ts';
+import type { GuardedMethod } from '../../../src/registry/auth/permissions.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 
 const { v1 } = rollcall;

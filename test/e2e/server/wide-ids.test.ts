@@ -1,7 +1,7 @@
 import { Client, type ClientDuplexStream, credentials } from '@grpc/grpc-js';
 import { afterEach, expect, inject, it } from 'vitest';
-import { WireReader } from '../../../src/base/wire-reader.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 
 // A time in nanoseconds, and the largest there is.
 const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lockDirectory } from '../../../src/storage/directory-lock.ts';
+import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
 
 const holder = fileURLToPath(new URL('./lock-holder.ts', import.meta.url));
 

@@ -1,7 +1,7 @@
 // Logs far more than its reader takes, then ends. Run by log-destination.test.ts; tells on the other descriptor.
 import { writeSync } from 'node:fs';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { openLog } from '../../../src/telemetry/logger.ts';
+import { openLog } from '../../../src/daemon/telemetry/logger.ts';
 
 const clock = new SystemClock();
 const log = openLog({ level: 'info', format: 'json', memberId: 'a', clock, descriptor: 2 });

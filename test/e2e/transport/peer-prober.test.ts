@@ -4,8 +4,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { transportDefaults } from '../../../src/transport/transport-limits.ts';
-import { PeerProber } from '../../../src/transport/peer-prober.ts';
+import { transportDefaults } from '../../../src/core/transport/transport-limits.ts';
+import { PeerProber } from '../../../src/core/transport/peer-prober.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcTwin } from '../../kit/support/transport/twins.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import type { CallDigest } from '../../../src/api/map-types.ts';
-import { parseReportCalls } from '../../../src/api/parse-map.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
+import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { renderGetMap } from '../../../src/grpc/render-traffic.ts';
+import { renderGetMap } from '../../../src/frontends/grpc/render-traffic.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;

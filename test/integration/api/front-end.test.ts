@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { expect, it } from 'vitest';
-import { ServiceView } from '../../../src/api/service-view.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 

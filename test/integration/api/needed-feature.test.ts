@@ -1,20 +1,25 @@
 // What members of older versions could not take: services with "_", at which they would halt, and the port 0.
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { parseResolve, parseDrain, parseExplain, parseUndrain } from '../../../src/api/parse-traffic.ts';
-import { parseDiscover, parseListServices } from '../../../src/api/parse-reads.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
-import { parseSession } from '../../../src/api/parse-session.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import {
+  parseResolve,
+  parseDrain,
+  parseExplain,
+  parseUndrain,
+} from '../../../src/registry/api/traffic/parse-traffic.ts';
+import { parseDiscover, parseListServices } from '../../../src/registry/api/registry/parse-reads.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import {
   parseBatchRegister,
   parseDeregister,
   parseRegister,
   parseSetStatus,
   parseUpdate,
-} from '../../../src/api/parse-writes.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
-import { SessionHub } from '../../../src/api/session-hub.ts';
-import type { SessionAnswer } from '../../../src/api/types.ts';
+} from '../../../src/registry/api/registry/parse-writes.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
+import type { SessionAnswer } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';

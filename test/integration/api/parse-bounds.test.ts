@@ -1,6 +1,6 @@
 // Every bound at its edge: the limit is taken, one more is refused by the field's name.
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import {
   parseDiscover,
   parseGetLease,
@@ -8,8 +8,8 @@ import {
   parseListServices,
   parseStatus,
   parseWatch,
-} from '../../../src/api/parse-reads.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
+} from '../../../src/registry/api/registry/parse-reads.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import {
   parseDeregister,
   parseGrantLease,
@@ -19,7 +19,7 @@ import {
   parseRevokeLease,
   parseSetStatus,
   parseUpdate,
-} from '../../../src/api/parse-writes.ts';
+} from '../../../src/registry/api/registry/parse-writes.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import {
   fieldOf,

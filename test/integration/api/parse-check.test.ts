@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { plainEndpoint, refusalOf, specBytes } from '../../kit/support/api/requests.ts';
 

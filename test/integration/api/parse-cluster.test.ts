@@ -6,8 +6,8 @@ import {
   parseRemoveMember,
   parseReplaceMember,
   parseTransferLeadership,
-} from '../../../src/api/parse-cluster.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+} from '../../../src/registry/api/cluster/parse-cluster.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { fieldOf, refusalOf } from '../../kit/support/api/requests.ts';
 

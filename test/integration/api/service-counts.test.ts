@@ -1,14 +1,18 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { serviceCountBounds, ServiceCounts } from '../../../src/api/service-counts.ts';
-import { Access } from '../../../src/auth/access.ts';
-import { anonymous } from '../../../src/auth/identity.ts';
+import { serviceCountBounds, ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
+import { anonymous } from '../../../src/registry/auth/identity.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { Replica } from '../../../src/replica/types.ts';
-import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
-import { drainTableName, encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
-import { metaOf, specRevisionOf } from '../../../src/state-machine/view-codec.ts';
+import type { Replica } from '../../../src/core/replica/types.ts';
+import {
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/core/state-machine/tables/access-table.ts';
+import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
+import { metaOf, specRevisionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { must } from '../../../src/base/assert.ts';
 import { command, Driver, nameOf, register, reload } from '../../kit/support/state-machine/driver.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseExplain, parseResolve } from '../../../src/api/parse-traffic.ts';
-import type { ExplainAnswer, ResolveAnswer } from '../../../src/api/traffic-types.ts';
+import { parseExplain, parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
+import type { ExplainAnswer, ResolveAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, it } from 'vitest';
-import { ClientIdentities, connectionIdOf } from '../../../src/auth/connections.ts';
-import { clientUri } from '../../../src/base/certificate-names.ts';
+import { ClientIdentities, connectionIdOf } from '../../../src/registry/auth/connections.ts';
+import { clientUri } from '../../../src/base/security/certificate-names.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
-import { TlsDoor, type ClientTlsOptions } from '../../../src/transport/tls.ts';
+import { TlsDoor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 
 const nowMs = Date.now();

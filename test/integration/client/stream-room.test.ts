@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
 
 let harness: Harness;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/base/errors.ts';
-import type { Disk } from '../../../src/storage/disk.ts';
+import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 
 export interface DiskFixture {
   readonly disk: Disk;

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { NodeDisk } from '../../../src/storage/node-disk.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import type { DiskFixture } from './disk-suite.ts';
 
 export async function memoryDiskFixture(): Promise<DiskFixture> {

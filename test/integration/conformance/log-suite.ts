@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { assert, InvariantError } from '../../../src/base/assert.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { votersOnly } from '../../../src/raft/membership.ts';
-import type { RecoveredLog } from '../../../src/storage/entry-log.ts';
-import { entryDataBytesMax } from '../../../src/storage/frame.ts';
-import { SegmentedLog } from '../../../src/storage/segmented-log.ts';
+import { votersOnly } from '../../../src/core/raft/membership.ts';
+import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
+import { entryDataBytesMax } from '../../../src/core/storage/log/frame.ts';
+import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, emptyBase, entriesAfter, entryAfter, membership, pick, shown } from '../../kit/doubles/log-entries.ts';
 import type { DiskFixture } from './disk-suite.ts';
 

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/storage/state-envelope.ts';
-import { emptyStateMark } from '../../../src/storage/state-mark.ts';
-import { sliceBytesMax, sliceChangesMax } from '../../../src/storage/state-slices.ts';
-import type { StateChange, StateStore } from '../../../src/storage/state-store.ts';
+import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
+import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
+import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/state-slices.ts';
+import type { StateChange, StateStore } from '../../../src/core/storage/state/state-store.ts';
 import { CountingClock, changesOf, contentOf, markOf, someContent } from '../storage/state-fixtures.ts';
 
 /** One state that outlives the stores that open it. */

@@ -13,15 +13,19 @@ import {
 } from 'dns-packet';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Access } from '../../../src/auth/access.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { type DnsAnswer, DnsAnswerer } from '../../../src/dns/answerer.ts';
-import { dnsLimits, DnsServer } from '../../../src/dns/dns-server.ts';
-import { GivenAnswers } from '../../../src/dns/given-answers.ts';
-import { readQuery } from '../../../src/dns/query.ts';
-import { parseNetwork } from '../../../src/health/targets.ts';
-import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { type DnsAnswer, DnsAnswerer } from '../../../src/frontends/dns/answerer.ts';
+import { dnsLimits, DnsServer } from '../../../src/frontends/dns/dns-server.ts';
+import { GivenAnswers } from '../../../src/frontends/dns/given-answers.ts';
+import { readQuery } from '../../../src/frontends/dns/query.ts';
+import { parseNetwork } from '../../../src/daemon/net/targets.ts';
+import {
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { caller, loneCluster, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 type Reply = DecodedPacket & { readonly rcode: string; readonly bytes: number };

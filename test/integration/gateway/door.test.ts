@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { hello } from '../../../scripts/fuzz/raw-frames.ts';
-import { clientUri } from '../../../src/base/certificate-names.ts';
+import { hello } from '../../kit/fuzz/raw-frames.ts';
+import { clientUri } from '../../../src/base/security/certificate-names.ts';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
-import { openCertificate } from '../../../src/gateway/certificate-files.ts';
-import { gatewayBounds } from '../../../src/gateway/gateway-server.ts';
-import { http2Bounds } from '../../../src/gateway/http2-server.ts';
+import { openCertificate } from '../../../src/gateway/listener/certificate-files.ts';
+import { gatewayBounds } from '../../../src/gateway/listener/gateway-server.ts';
+import { http2Bounds } from '../../../src/gateway/listener/http2-server.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 

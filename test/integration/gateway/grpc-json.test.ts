@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { typesOfFiles } from '../../../src/gateway/proto-files.ts';
+import { typesOfFiles } from '../../../src/gateway/grpc/proto-files.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { ShopService, writeProto } from './shop-service.ts';
 

@@ -4,8 +4,8 @@ import { type ClientHttp2Stream, connect, constants, createServer, type ServerHt
 import type { AddressInfo, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { gatewayBounds } from '../../../src/gateway/gateway-server.ts';
-import { http2Bounds } from '../../../src/gateway/http2-server.ts';
+import { gatewayBounds } from '../../../src/gateway/listener/gateway-server.ts';
+import { http2Bounds } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 

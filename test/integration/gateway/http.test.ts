@@ -12,12 +12,12 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
-import { RetryBudget } from '../../../src/balance/retries.ts';
+import { RetryBudget } from '../../../src/base/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
-import type { CallReport } from '../../../src/gateway/call-record.ts';
-import { GatewayServer } from '../../../src/gateway/gateway-server.ts';
+import type { CallReport } from '../../../src/gateway/telemetry/call-record.ts';
+import { GatewayServer } from '../../../src/gateway/listener/gateway-server.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 

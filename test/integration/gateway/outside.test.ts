@@ -5,7 +5,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { parseNetwork } from '../../../src/health/targets.ts';
+import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
 const closing: (() => void)[] = [];

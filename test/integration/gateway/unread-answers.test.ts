@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { expect, it } from 'vitest';
-import { UnreadAnswers, unreadBounds } from '../../../src/gateway/unread-answers.ts';
+import { UnreadAnswers, unreadBounds } from '../../../src/gateway/http/unread-answers.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 /** A caller that reads when it is told to. */

@@ -1,7 +1,7 @@
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { SystemRandom } from '../../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
-import type { CallReport } from '../../../src/gateway/call-record.ts';
+import type { CallReport } from '../../../src/gateway/telemetry/call-record.ts';
 import { Gateway } from '../../../src/gateway/gateway.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 

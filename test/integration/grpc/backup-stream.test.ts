@@ -2,7 +2,7 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { BackupPart } from '../../../src/replica/types.ts';
+import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';
 
 const { BackupRequest, BackupResponse } = rollcall.v1;

@@ -1,9 +1,9 @@
 // Streams that are over before their call has begun: they cost their own client its call, and nobody else anything.
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { rawFrame, headerList, hello, sendRaw } from '../../../scripts/fuzz/raw-frames.ts';
+import { rawFrame, headerList, hello, sendRaw } from '../../kit/fuzz/raw-frames.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { wireNames } from '../../../src/grpc/client-wire.ts';
+import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 
 let harness: Harness;

@@ -2,7 +2,7 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { wireNames } from '../../../src/grpc/client-wire.ts';
+import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { detailsOf, drainedStream, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 

@@ -3,11 +3,11 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { headerList, hello, rawFrame } from '../../../scripts/fuzz/raw-frames.ts';
+import { headerList, hello, rawFrame } from '../../kit/fuzz/raw-frames.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { wireNames } from '../../../src/grpc/client-wire.ts';
-import { serverOptions } from '../../../src/grpc/grpc-js-wire.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
+import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
+import { serverOptions } from '../../../src/frontends/grpc/grpc-js-wire.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, framesIn } from '../../kit/support/grpc/raw-http2.ts';

@@ -1,17 +1,21 @@
 import { once } from 'node:events';
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { afterEach, expect, it } from 'vitest';
-import { Access, type AccessRefusal } from '../../../src/auth/access.ts';
+import { Access, type AccessRefusal } from '../../../src/registry/auth/access.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { type CallContext, callerOfStream, openForCaller } from '../../../src/grpc/call-context.ts';
-import type { GrpcService } from '../../../src/grpc/grpc-service.ts';
-import { GrpcServer } from '../../../src/grpc/grpc-server.ts';
-import { bytesService } from '../../../src/grpc/method-table.ts';
-import { OpenStreams } from '../../../src/grpc/open-streams.ts';
-import { callStatusOf } from '../../../src/grpc/status-errors.ts';
-import { unaryHandler } from '../../../src/grpc/unary-call.ts';
-import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { type CallContext, callerOfStream, openForCaller } from '../../../src/frontends/grpc/call-context.ts';
+import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
+import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
+import { bytesService } from '../../../src/frontends/grpc/method-table.ts';
+import { OpenStreams } from '../../../src/frontends/grpc/open-streams.ts';
+import { callStatusOf } from '../../../src/frontends/grpc/status-errors.ts';
+import { unaryHandler } from '../../../src/frontends/grpc/unary-call.ts';
+import {
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { detailsOf, drainedStream, failureOf, RawClient, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 

@@ -1,11 +1,11 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { wireNames } from '../../../src/grpc/client-wire.ts';
-import { GrpcServer } from '../../../src/grpc/grpc-server.ts';
-import { bytesService } from '../../../src/grpc/method-table.ts';
-import { unaryHandler } from '../../../src/grpc/unary-call.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
+import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
+import { bytesService } from '../../../src/frontends/grpc/method-table.ts';
+import { unaryHandler } from '../../../src/frontends/grpc/unary-call.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { GrpcCalls } from '../../kit/processes/grpc-calls.ts';

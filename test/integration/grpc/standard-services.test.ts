@@ -3,7 +3,7 @@ import protobuf from 'protobufjs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { grpc as standard } from '../../../src/gen/rollcall.js';
-import { standardRequestBytesMax } from '../../../src/grpc/standard-requests.ts';
+import { standardRequestBytesMax } from '../../../src/frontends/grpc/standard-requests.ts';
 import { detailsOf, drainedStream, failureOf, Harness, until } from '../../kit/doubles/grpc-harness.ts';
 
 let harness: Harness;

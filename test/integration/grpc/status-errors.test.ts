@@ -2,8 +2,8 @@ import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import type { Reason } from '../../../src/base/errors.ts';
 import { invalidField, reasonCodes, RollcallError } from '../../../src/base/errors.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
-import { callStatusOf } from '../../../src/grpc/status-errors.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
+import { callStatusOf } from '../../../src/frontends/grpc/status-errors.ts';
 import { detailsOf } from '../../kit/doubles/grpc-harness.ts';
 
 function decoded(error: RollcallError): ReturnType<typeof detailsOf> & { code: number; details: string } {

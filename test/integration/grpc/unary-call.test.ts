@@ -2,10 +2,10 @@
 import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
-import type { Caller } from '../../../src/api/types.ts';
+import type { Caller } from '../../../src/registry/api/types.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
-import { unaryHandler } from '../../../src/grpc/unary-call.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
+import { unaryHandler } from '../../../src/frontends/grpc/unary-call.ts';
 import { detailsOf, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 
 type Outcome = Parameters<sendUnaryData<Buffer>>[0];

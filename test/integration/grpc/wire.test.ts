@@ -1,10 +1,10 @@
-// The rules and limits of src/grpc/wire, frame by frame.
+// The rules and limits of src/frontends/grpc/wire, frame by frame.
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
-import { errorCodes, frameFlags, frameTypes, settingIds } from '../../../src/grpc/wire/frames.ts';
-import { encodeHeaders, HeaderDecoder } from '../../../src/grpc/wire/hpack.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
+import { errorCodes, frameFlags, frameTypes, settingIds } from '../../../src/frontends/grpc/wire/frames.ts';
+import { encodeHeaders, HeaderDecoder } from '../../../src/frontends/grpc/wire/hpack.ts';
 import { blockOf, frameOf, messageOf, openOf, settingOf, WirePeer, wordOf } from '../../kit/doubles/wire-peer.ts';
 
 const { continuation, data, headers, ping, priority, reset, settings, windowUpdate } = frameTypes;

@@ -2,10 +2,10 @@ import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { CheckedInstances, instanceKey } from '../../../src/health/checked-instances.ts';
-import { Verdicts } from '../../../src/health/verdicts.ts';
-import type { Registry } from '../../../src/state-machine/interfaces.ts';
-import type { CommandBody, CommandResult } from '../../../src/state-machine/types.ts';
+import { CheckedInstances, instanceKey } from '../../../src/registry/health/checked-instances.ts';
+import { Verdicts } from '../../../src/registry/health/verdicts.ts';
+import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
+import type { CommandBody, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { specOf } from '../../kit/support/health/checked-cluster.ts';
 import { viewOf } from '../../kit/support/health/views.ts';
 

@@ -1,12 +1,12 @@
 import { request as httpRequest } from 'node:http';
 import { afterEach, expect, it } from 'vitest';
-import type { ServiceCount, ServicesCounted } from '../../../src/api/service-counts.ts';
-import { unauthenticated } from '../../../src/auth/access.ts';
-import { Credentials } from '../../../src/auth/credentials.ts';
-import type { Identity } from '../../../src/auth/identity.ts';
+import type { ServiceCount, ServicesCounted } from '../../../src/registry/api/registry/service-counts.ts';
+import { unauthenticated } from '../../../src/registry/auth/access.ts';
+import { Credentials } from '../../../src/registry/auth/credentials.ts';
+import type { Identity } from '../../../src/registry/auth/identity.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { HttpServer } from '../../../src/http/http-server.ts';
-import { serviceMetricsRoutes } from '../../../src/http/service-metrics.ts';
+import { HttpServer } from '../../../src/daemon/http/http-server.ts';
+import { serviceMetricsRoutes } from '../../../src/frontends/http/service-metrics.ts';
 
 const clock = new SystemClock();
 const callers: Identity[] = [];

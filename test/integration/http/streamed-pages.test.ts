@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { httpLimits, HttpServer } from '../../../src/http/http-server.ts';
-import { textType } from '../../../src/http/routes.ts';
+import { httpLimits, HttpServer } from '../../../src/daemon/http/http-server.ts';
+import { textType } from '../../../src/daemon/http/routes.ts';
 
 /** Serves a body that fails after so many pieces. */
 async function serve(pieces: number, socketTimeoutMs = 600_000) {

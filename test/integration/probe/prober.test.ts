@@ -8,9 +8,9 @@ import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { assertEqual } from '../../../src/base/assert.ts';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { HealthService } from '../../../src/grpc/health-service.ts';
-import { Prober, type ProberOptions } from '../../../src/probe/prober.ts';
-import type { LookUp } from '../../../src/transport/shared-lookups.ts';
+import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
+import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.ts';
+import type { LookUp } from '../../../src/core/transport/shared-lookups.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
 

@@ -2,11 +2,11 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { SharedQuota } from '../../../src/base/shared-quota.ts';
+import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
 import type { ByteStream, Channel } from '../../../src/client/connection/channel.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { remoteBounds } from '../../../src/remote/bounds.ts';
-import { RemoteCluster } from '../../../src/remote/remote-cluster.ts';
+import { remoteBounds } from '../../../src/registry/remote/bounds.ts';
+import { RemoteCluster } from '../../../src/registry/remote/remote-cluster.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 const { v1 } = rollcall;

@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
-import { parseSetRemote } from '../../../src/api/parse-policies.ts';
-import { changePolicy } from '../../../src/api/policies.ts';
-import { Quotas } from '../../../src/base/shared-quota.ts';
+import { parseSetRemote } from '../../../src/registry/api/traffic/parse-policies.ts';
+import { changePolicy } from '../../../src/registry/api/traffic/policies.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { Remotes } from '../../../src/remote/remotes.ts';
+import { Remotes } from '../../../src/registry/remote/remotes.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 

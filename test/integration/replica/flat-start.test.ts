@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { checkFlat, flatBytesMin, leaveFlat, loadFlat, unverifiedIndex } from '../../../src/replica/flat-start.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import { flatName } from '../../../src/storage/flat-file.ts';
-import { LevelStagedState, LevelStateStore } from '../../../src/storage/level-state-store.ts';
+import { checkFlat, flatBytesMin, leaveFlat, loadFlat, unverifiedIndex } from '../../../src/core/replica/flat-start.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import { flatName } from '../../../src/core/storage/state/flat-file.ts';
+import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { Driver, nameOf, register, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 import { withDirectory } from '../storage/state-fixtures.ts';
 

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Interface, publicFiles, readInterface } from '../../../scripts/docs-api/interface.ts';
-import { renderPage } from '../../../scripts/docs-api/render.ts';
+import { type Interface, publicFiles, readInterface } from '../../../scripts/generate/docs-api/interface.ts';
+import { renderPage } from '../../../scripts/generate/docs-api/render.ts';
 import { readText, root } from '../../kit/project/project.ts';
 
 describe('the reference of the interface', () => {

@@ -8,8 +8,8 @@ import {
   renderResults,
   resultOfOtherSetup,
   writeResults,
-} from '../../../scripts/failover/gap-report.ts';
-import type { EventKind, GapResult } from '../../../scripts/failover/gap-run.ts';
+} from '../../../scripts/bench/failover/gap-report.ts';
+import type { EventKind, GapResult } from '../../../scripts/bench/failover/gap-run.ts';
 
 function result(kind: EventKind, gaps: readonly number[], breaches: readonly string[] = []): GapResult {
   const others = { fromMs: 0, terms: 1, lateMs: 1, writesPerSecond: 1_000, retries: 3, failed: 1, wholeMs: 900 };

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { FileError, shownProblem } from '../../../src/base/file-text.ts';
+import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
 import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
 import { parseConfig } from '../../../src/server/config-load.ts';
 import { configKeys } from '../../../src/server/config-schema.ts';

@@ -3,9 +3,9 @@ import { syncBuiltinESMExports } from 'node:module';
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { shownProblem } from '../../../src/base/file-text.ts';
+import { shownProblem } from '../../../src/base/text/file-text.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
-import { dataDirectoryOf } from '../../../src/server/data-directory.ts';
+import { dataDirectoryOf } from '../../../src/daemon/config/data-directory.ts';
 
 const rest = `memberId: a
 initialMembers: [{ id: a, peer: "127.0.0.1:7411", client: "127.0.0.1:7410" }]

@@ -2,7 +2,7 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { memberUri } from '../../../src/base/certificate-names.ts';
+import { memberUri } from '../../../src/base/security/certificate-names.ts';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
 import { expiryOf, TlsFiles } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/doubles/grpc-harness.ts';

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { BlockPacker, blockBytesMin, blockHeadBytes } from '../../../src/storage/flat-blocks.ts';
-import { findFlat, flatMarkName, flatName, writeFlat } from '../../../src/storage/flat-file.ts';
-import { LevelStagedState, LevelStateStore } from '../../../src/storage/level-state-store.ts';
-import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/storage/state-envelope.ts';
-import type { FlatState } from '../../../src/storage/state-store.ts';
+import { BlockPacker, blockBytesMin, blockHeadBytes } from '../../../src/core/storage/state/flat-blocks.ts';
+import { findFlat, flatMarkName, flatName, writeFlat } from '../../../src/core/storage/state/flat-file.ts';
+import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
+import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
+import type { FlatState } from '../../../src/core/storage/state/state-store.ts';
 import { golden } from '../../kit/project/golden.ts';
 import {
   type Content,

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { hardStatePath, openHardState } from '../../../src/storage/hard-state-file.ts';
-import type { HardStateRecord } from '../../../src/storage/hard-state.ts';
+import { hardStatePath, openHardState } from '../../../src/core/storage/log/hard-state-file.ts';
+import type { HardStateRecord } from '../../../src/core/storage/log/hard-state.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { NodeDisk } from '../../../src/storage/node-disk.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { nodeDiskFixture } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { identityPath, openIdentity } from '../../../src/storage/identity-file.ts';
-import type { Identity } from '../../../src/storage/directory-identity.ts';
+import { identityPath, openIdentity } from '../../../src/core/storage/directory/identity-file.ts';
+import type { Identity } from '../../../src/core/storage/directory/directory-identity.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { memoryDiskFixture, nodeDiskFixture } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';

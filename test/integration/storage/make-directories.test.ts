@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lockDirectory } from '../../../src/storage/directory-lock.ts';
-import { makeDirectories } from '../../../src/storage/make-directories.ts';
+import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
+import { makeDirectories } from '../../../src/core/storage/disk/make-directories.ts';
 
 describe('makeDirectories', () => {
   let root: string;

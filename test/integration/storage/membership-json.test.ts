@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { decodeMark, encodeMark } from '../../../src/storage/compaction-mark.ts';
-import { membershipJson, membershipOf } from '../../../src/storage/membership-json.ts';
-import { decodeHeadJson, encodeHead } from '../../../src/storage/snapshot-format.ts';
+import { decodeMark, encodeMark } from '../../../src/core/storage/log/compaction-mark.ts';
+import { membershipJson, membershipOf } from '../../../src/core/storage/directory/membership-json.ts';
+import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { readPointer, writePointer } from '../../../src/storage/state-pointer.ts';
-import { removedIdsMax } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
+import { readPointer, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
+import { removedIdsMax } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
 import { markOf } from './state-fixtures.ts';
 
 const member = (id: string) => ({

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/base/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { noMembership, votersOnly } from '../../../src/raft/membership.ts';
+import { noMembership, votersOnly } from '../../../src/core/raft/membership.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { decodeHeadJson, encodeHead } from '../../../src/storage/snapshot-format.ts';
-import { envelopeHeadBytes, openValue, sealValue } from '../../../src/storage/state-envelope.ts';
-import { decodeStateMark, encodeStateMark } from '../../../src/storage/state-mark.ts';
-import { readPointer, stateNumber, writePointer } from '../../../src/storage/state-pointer.ts';
-import { takeInSlices } from '../../../src/storage/state-slices.ts';
+import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
+import { envelopeHeadBytes, openValue, sealValue } from '../../../src/core/storage/state/state-envelope.ts';
+import { decodeStateMark, encodeStateMark } from '../../../src/core/storage/state/state-mark.ts';
+import { readPointer, stateNumber, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
+import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
 import { markOf, membership } from './state-fixtures.ts';
 
 const mark = {

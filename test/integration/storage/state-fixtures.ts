@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Clock, Timer, TimerOptions } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { votersOnly } from '../../../src/raft/membership.ts';
-import type { HeldRange } from '../../../src/state-machine/interfaces.ts';
-import type { MembershipRecord } from '../../../src/storage/entry-log.ts';
-import type { StateSink } from '../../../src/storage/state-loader.ts';
-import type { FlatState, StateChange, StateMark } from '../../../src/storage/state-store.ts';
+import { votersOnly } from '../../../src/core/raft/membership.ts';
+import type { HeldRange } from '../../../src/core/state-machine/interfaces.ts';
+import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
+import type { StateSink } from '../../../src/core/storage/state/state-loader.ts';
+import type { FlatState, StateChange, StateMark } from '../../../src/core/storage/state/state-store.ts';
 
 /** A content, keyed by the text of the key. */
 export type Content = ReadonlyMap<string, Buffer>;

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { LevelStagedState, LevelStateStore } from '../../../src/storage/level-state-store.ts';
-import { loadState } from '../../../src/storage/state-loader.ts';
-import { emptyStateMark } from '../../../src/storage/state-mark.ts';
+import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
+import { loadState } from '../../../src/core/storage/state/state-loader.ts';
+import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
 import { expectRefusal, stateStoreSuite } from '../conformance/state-store-suite.ts';
 import type { Content } from './state-fixtures.ts';
 import {

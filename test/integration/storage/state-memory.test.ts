@@ -3,10 +3,10 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { MemoryStateMedium } from '../../kit/twins/memory-state-medium.ts';
 import { MemoryStagedState, MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
-import { emptyStateMark } from '../../../src/storage/state-mark.ts';
+import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
 import { expectRefusal, stateStoreSuite } from '../conformance/state-store-suite.ts';
 import { changesOf, contentOf, HashingSink, markOf, someContent } from './state-fixtures.ts';
-import { loadState } from '../../../src/storage/state-loader.ts';
+import { loadState } from '../../../src/core/storage/state/state-loader.ts';
 
 const clock = new SystemClock();
 

@@ -3,17 +3,17 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { LevelStateEngine } from '../../../src/storage/level-state-engine.ts';
+import { LevelStateEngine } from '../../../src/core/storage/state/level-state-engine.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
-import { NodeDisk } from '../../../src/storage/node-disk.ts';
-import { SnapshotDecoder, SnapshotStreamError } from '../../../src/storage/snapshot-decoder.ts';
-import { chunkBytesMax, encodeHead } from '../../../src/storage/snapshot-format.ts';
-import { encodeSnapshot, receiveSnapshot } from '../../../src/storage/snapshot-stream.ts';
-import { openStateDirectory } from '../../../src/storage/state-directory.ts';
-import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/storage/state-envelope.ts';
-import { loadState } from '../../../src/storage/state-loader.ts';
-import type { StateChange, StateDirectory, StateSnapshot } from '../../../src/storage/state-store.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
+import { SnapshotDecoder, SnapshotStreamError } from '../../../src/core/storage/snapshots/snapshot-decoder.ts';
+import { chunkBytesMax, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
+import { encodeSnapshot, receiveSnapshot } from '../../../src/core/storage/snapshots/snapshot-stream.ts';
+import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
+import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
+import { loadState } from '../../../src/core/storage/state/state-loader.ts';
+import type { StateChange, StateDirectory, StateSnapshot } from '../../../src/core/storage/state/state-store.ts';
 import type { Content } from './state-fixtures.ts';
 import {
   changesOf,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { auditBounds, type AuditEvent, AuditLog } from '../../../src/telemetry/audit-log.ts';
+import { auditBounds, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 

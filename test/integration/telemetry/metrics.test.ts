@@ -1,17 +1,17 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { SharedQuota } from '../../../src/base/shared-quota.ts';
+import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import type { ReplicaEvent } from '../../../src/replica/events.ts';
+import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { GrpcTelemetry } from '../../../src/telemetry/grpc-telemetry.ts';
-import type { Logger } from '../../../src/telemetry/logger.ts';
-import { openLog } from '../../../src/telemetry/logger.ts';
-import { LoopMonitor } from '../../../src/telemetry/loop-monitor.ts';
-import { diskWriteRecorder, measuredDisk } from '../../../src/telemetry/measured-disk.ts';
-import { loopResolutionMs, MemberMetrics } from '../../../src/telemetry/metrics.ts';
-import { countReplicaEvent } from '../../../src/telemetry/replica-metrics.ts';
+import { GrpcTelemetry } from '../../../src/server/telemetry/grpc-telemetry.ts';
+import type { Logger } from '../../../src/daemon/telemetry/logger.ts';
+import { openLog } from '../../../src/daemon/telemetry/logger.ts';
+import { LoopMonitor } from '../../../src/server/telemetry/loop-monitor.ts';
+import { diskWriteRecorder, measuredDisk } from '../../../src/server/telemetry/measured-disk.ts';
+import { loopResolutionMs, MemberMetrics } from '../../../src/server/telemetry/metrics.ts';
+import { countReplicaEvent } from '../../../src/server/telemetry/replica-metrics.ts';
 import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
 
 let metrics: MemberMetrics;

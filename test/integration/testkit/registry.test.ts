@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { LevelStateStore } from '../../../src/storage/level-state-store.ts';
+import { LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 
 const lifetime = { ttlMs: 60_000 };

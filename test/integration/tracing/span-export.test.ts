@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { TakenCall } from '../../../src/base/call-span.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { SpanExport, type TracingSettings } from '../../../src/telemetry/span-export.ts';
-import { spanBounds } from '../../../src/telemetry/span-queue.ts';
+import { SpanExport, type TracingSettings } from '../../../src/daemon/telemetry/span-export.ts';
+import { spanBounds } from '../../../src/daemon/telemetry/span-queue.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { xdsBounds } from '../../../src/xds/bounds.ts';
+import { xdsBounds } from '../../../src/frontends/xds/bounds.ts';
 import { type XdsAnswer, XdsClient } from '../../kit/doubles/xds-client.ts';
 
 let registry: TestRegistry;

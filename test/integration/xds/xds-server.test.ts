@@ -2,16 +2,20 @@
 import { EventEmitter } from 'node:events';
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { Access } from '../../../src/auth/access.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { grpcLimits } from '../../../src/grpc/limits.ts';
-import type { AppliedTurn } from '../../../src/replica/types.ts';
-import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
-import { xdsBounds } from '../../../src/xds/bounds.ts';
-import { parseXdsRequest } from '../../../src/xds/messages.ts';
-import { parseNode } from '../../../src/xds/node.ts';
-import { XdsServer } from '../../../src/xds/xds-server.ts';
+import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
+import type { AppliedTurn } from '../../../src/core/replica/types.ts';
+import {
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/core/state-machine/tables/access-table.ts';
+import { xdsBounds } from '../../../src/frontends/xds/bounds.ts';
+import { parseXdsRequest } from '../../../src/frontends/xds/messages.ts';
+import { parseNode } from '../../../src/frontends/xds/node.ts';
+import { XdsServer } from '../../../src/frontends/xds/xds-server.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';

@@ -1,10 +1,15 @@
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { InstanceFilter } from '../../../src/filter/types.ts';
-import { encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { ChangeEvent, CommandBody, CommandResult, StateMachineBounds } from '../../../src/state-machine/types.ts';
-import { stateMachineBounds } from '../../../src/state-machine/types.ts';
+import type { InstanceFilter } from '../../../src/core/filter/types.ts';
+import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type {
+  ChangeEvent,
+  CommandBody,
+  CommandResult,
+  StateMachineBounds,
+} from '../../../src/core/state-machine/types.ts';
+import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 
 export type InstanceView = rollcall.v1.InstanceView;
 

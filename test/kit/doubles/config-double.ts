@@ -1,12 +1,12 @@
-import { Admission } from '../../../src/api/admission.ts';
-import { ReplicatedConfigApi } from '../../../src/api/config-api.ts';
-import type { ConfigBatch, PutConfigAnswer } from '../../../src/api/config-types.ts';
-import { parseDeleteConfig, parsePutConfig, parseWatchConfig } from '../../../src/api/parse-config.ts';
-import type { Access } from '../../../src/auth/access.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { ReplicatedConfigApi } from '../../../src/registry/api/config/config-api.ts';
+import type { ConfigBatch, PutConfigAnswer } from '../../../src/registry/api/config/config-types.ts';
+import { parseDeleteConfig, parsePutConfig, parseWatchConfig } from '../../../src/registry/api/config/parse-config.ts';
+import type { Access } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { Feed } from '../../../src/replica/feed.ts';
-import type { AppliedTurn } from '../../../src/replica/types.ts';
-import type { Command, CommandResult } from '../../../src/state-machine/types.ts';
+import { Feed } from '../../../src/core/replica/feed.ts';
+import type { AppliedTurn } from '../../../src/core/replica/types.ts';
+import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { ReplicaDouble } from './replica-double.ts';
 import { caller } from './traffic-double.ts';
 

@@ -1,15 +1,19 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { ServiceCounts } from '../../../src/api/service-counts.ts';
+import { ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { hashOfToken } from '../../../src/base/token-text.ts';
-import { ConsulFront, type ConsulOptions } from '../../../src/consul/consul-front.ts';
-import type { ProbeTarget } from '../../../src/health/probe.ts';
-import type { Page } from '../../../src/http/routes.ts';
+import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { ConsulFront, type ConsulOptions } from '../../../src/frontends/consul/consul-front.ts';
+import type { ProbeTarget } from '../../../src/registry/health/probe.ts';
+import type { Page } from '../../../src/daemon/http/routes.ts';
 import { composeServices, type MemberServices } from '../../../src/server/member-services.ts';
-import { type AccessCommand, encodeAccessCommand, type Rule } from '../../../src/state-machine/access-table.ts';
+import {
+  type AccessCommand,
+  encodeAccessCommand,
+  type Rule,
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
 export interface ConsulClusterOptions extends Pick<ConsulOptions, 'retainedBytesMax' | 'waitingMax'> {

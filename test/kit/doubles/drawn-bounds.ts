@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/base/random.ts';
-import { type StateMachineBounds, stateMachineBounds } from '../../../src/state-machine/types.ts';
+import { type StateMachineBounds, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 
 /** Small enough that random runs reach them, or as they really are. */
 const choices: Partial<Readonly<Record<keyof StateMachineBounds, readonly number[]>>> = {

@@ -1,4 +1,4 @@
-import type { Uint64 } from '../../../src/base/wire-writer.ts';
+import type { Uint64 } from '../../../src/base/encoding/wire-writer.ts';
 import type {
   BatchRegisterAnswer,
   BatchRegisterRequest,
@@ -28,11 +28,11 @@ import type {
   UpdateRequest,
   WatchCreateRequest,
   WatchSession,
-} from '../../../src/api/types.ts';
+} from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import type { WatchSink } from '../../../src/watch/types.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import type { WatchSink } from '../../../src/core/watch/types.ts';
 
 /** A registry of one map, with the interface of the use cases: what stands behind the front end in its own tests. */
 export class EdgeRegistry implements RegistryApi {

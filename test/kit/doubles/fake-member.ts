@@ -3,7 +3,7 @@ import type { MethodDefinition, ServerDuplexStream, ServerUnaryCall, sendUnaryDa
 import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { Clock } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import type { GrpcService } from '../../../src/grpc/grpc-service.ts';
+import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
 import type { Reason } from '../../../src/base/errors.ts';
 import { reasonCodes } from '../../../src/base/errors.ts';
 import type { MethodName } from '../../../src/client/connection/methods.ts';

@@ -1,8 +1,8 @@
 import { must } from '../../../src/base/assert.ts';
-import { extendPrefixHash } from '../../../src/base/hash.ts';
-import { votersOnly } from '../../../src/raft/membership.ts';
-import type { MembershipRecord } from '../../../src/storage/entry-log.ts';
-import type { Entry, LogBase } from '../../../src/storage/log-types.ts';
+import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
+import { votersOnly } from '../../../src/core/raft/membership.ts';
+import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
+import type { Entry, LogBase } from '../../../src/core/storage/log/log-types.ts';
 
 /** Where a log of the tests begins unless they say otherwise. */
 export const emptyBase: LogBase = { index: 0, term: 0, hash: '0'.repeat(16) };

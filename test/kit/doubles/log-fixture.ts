@@ -1,9 +1,9 @@
 import { ManualClock } from '../twins/manual-clock.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import type { Disk } from '../../../src/storage/disk.ts';
-import type { RecoveredLog } from '../../../src/storage/entry-log.ts';
+import type { Disk } from '../../../src/core/storage/disk/disk.ts';
+import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
 import { MemoryDisk } from '../twins/memory-disk.ts';
-import { SegmentedLog } from '../../../src/storage/segmented-log.ts';
+import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { emptyBase, membership } from './log-entries.ts';
 
 export const pageBytes = 4_096;

@@ -1,4 +1,4 @@
-import type { ProbeTarget } from '../../../src/health/probe.ts';
+import type { ProbeTarget } from '../../../src/registry/health/probe.ts';
 
 /** What a member probes, on this machine unless told otherwise. */
 export function probeTarget(given: Partial<ProbeTarget> & Pick<ProbeTarget, 'kind' | 'port'>): ProbeTarget {

@@ -1,8 +1,8 @@
 import { must } from '../../../src/base/assert.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import type { AppliedEntry } from '../../../src/state-machine/interfaces.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import type { AppliedEntry } from '../../../src/core/state-machine/interfaces.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type {
   ApplyOutcome,
   ChangeEvent,
@@ -10,8 +10,8 @@ import type {
   CommandBody,
   CommandResult,
   InstanceName,
-} from '../../../src/state-machine/types.ts';
-import { stateMachineBounds } from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/types.ts';
+import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 
 /** Instances by `service/id`, as one namespace holds them. */
 export type InstanceSet = ReadonlyMap<string, Uint8Array>;

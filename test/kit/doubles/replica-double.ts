@@ -1,13 +1,13 @@
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import type { SessionOpener } from '../../../src/api/registry-api.ts';
+import type { SessionOpener } from '../../../src/registry/api/registry/registry-api.ts';
 import { assert } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
-import { type Answerer, Questions, type QuestionTopic } from '../../../src/replica/questions.ts';
-import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/replica/types.ts';
-import type { Registry } from '../../../src/state-machine/interfaces.ts';
-import type { Command, CommandResult } from '../../../src/state-machine/types.ts';
-import { WatchHub } from '../../../src/watch/watch-hub.ts';
+import { type Answerer, Questions, type QuestionTopic } from '../../../src/core/replica/questions.ts';
+import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/core/replica/types.ts';
+import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
+import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
+import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import { RegistryDriver } from './registry-driver.ts';
 import { ScriptedAdmin } from './scripted-admin.ts';
 

@@ -1,12 +1,12 @@
 import { assert, unreachable } from '../../../src/base/assert.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
-import type { MembershipCause } from '../../../src/raft/membership.ts';
+import type { MembershipCause } from '../../../src/core/raft/membership.ts';
 import type {
   ClusterAdmin,
   MembershipOrder,
   RecordedMember,
   RecordedMembership,
-} from '../../../src/replica/membership/cluster-admin.ts';
+} from '../../../src/core/replica/membership/cluster-admin.ts';
 
 export function recordedMember(memberId: string, extra: Partial<RecordedMember> = {}): RecordedMember {
   const directoryId = memberId.padStart(32, '0');

@@ -1,4 +1,4 @@
-import { Quotas, type SharedQuota } from '../../../src/base/shared-quota.ts';
+import { Quotas, type SharedQuota } from '../../../src/base/limits/shared-quota.ts';
 
 /** Gives every quota the same limit. */
 export class SmallQuotas extends Quotas {

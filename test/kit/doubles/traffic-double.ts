@@ -1,16 +1,16 @@
-import { Admission } from '../../../src/api/admission.ts';
-import { ClusterView } from '../../../src/api/cluster-view.ts';
-import { LocalCallers } from '../../../src/api/local-callers.ts';
-import { noRemotes } from '../../../src/api/remote-types.ts';
-import { ServiceView } from '../../../src/api/service-view.ts';
-import { ReplicatedTrafficApi } from '../../../src/api/traffic-api.ts';
-import type { Access } from '../../../src/auth/access.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
+import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
+import { noRemotes } from '../../../src/registry/api/traffic/remote-types.ts';
+import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
+import type { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { CheckReport, HealthReport } from '../../../src/health/types.ts';
-import type { Lifetime } from '../../../src/state-machine/types.ts';
-import { metaOf, specRevisionOf } from '../../../src/state-machine/view-codec.ts';
+import type { CheckReport, HealthReport } from '../../../src/registry/health/types.ts';
+import type { Lifetime } from '../../../src/core/state-machine/types.ts';
+import { metaOf, specRevisionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { ReplicaDouble } from './replica-double.ts';
 
 const { v1 } = rollcall;

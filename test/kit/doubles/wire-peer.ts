@@ -1,11 +1,11 @@
 import { EventEmitter } from 'node:events';
 import type { ServerDuplexStream, ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
-import { type GrpcLimits, grpcLimits } from '../../../src/grpc/limits.ts';
-import { bytesService } from '../../../src/grpc/method-table.ts';
-import { FrameReader, frameFlags, frameTypes } from '../../../src/grpc/wire/frames.ts';
-import { encodeHeaders, HeaderDecoder } from '../../../src/grpc/wire/hpack.ts';
-import type { WireSocket } from '../../../src/grpc/wire/frame-writer.ts';
-import { WireServer } from '../../../src/grpc/wire/wire-server.ts';
+import { type GrpcLimits, grpcLimits } from '../../../src/frontends/grpc/limits.ts';
+import { bytesService } from '../../../src/frontends/grpc/method-table.ts';
+import { FrameReader, frameFlags, frameTypes } from '../../../src/frontends/grpc/wire/frames.ts';
+import { encodeHeaders, HeaderDecoder } from '../../../src/frontends/grpc/wire/hpack.ts';
+import type { WireSocket } from '../../../src/frontends/grpc/wire/frame-writer.ts';
+import { WireServer } from '../../../src/frontends/grpc/wire/wire-server.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
 
 interface Written {
@@ -51,7 +51,7 @@ export const openOf = (id: number, ...block: Parameters<typeof blockOf>): Buffer
   frameOf(frameTypes.headers, frameFlags.endHeaders, id, blockOf(...block));
 
 /**
- * A server of `src/grpc/wire` with one connection in memory, on virtual time. `Echo` and `EchoAll` answer each message
+ * A server of `src/frontends/grpc/wire` with one connection in memory, on virtual time. `Echo` and `EchoAll` answer each message
  * with itself; the test itself serves `Hold`.
  */
 export class WirePeer extends EventEmitter implements WireSocket {

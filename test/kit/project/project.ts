@@ -23,13 +23,18 @@ const skippedFolders: ReadonlySet<string> = new Set([
   // Of the examples: installed, generated and built.
   '.venv',
   '__pycache__',
-  'build',
   'rollcallv1',
   'target',
 ]);
 
-/** What `npm run release` and `rollcall init` write. Deeper folders of these names belong to the repository. */
-const skippedPaths: ReadonlySet<string> = new Set(['release', 'rollcall-cluster']);
+/** Output of builds and of `rollcall init`. Deeper folders of these names belong to the repository. */
+const skippedPaths: ReadonlySet<string> = new Set([
+  'release',
+  'rollcall-cluster',
+  'examples/go/build',
+  'examples/mesh/go/build',
+  'examples/python/build',
+]);
 
 /** Paths, from the root, of all files that belong to the repository, sorted. */
 export function repositoryPaths(): string[] {
@@ -50,10 +55,10 @@ export function readText(path: string): string {
   return readFileSync(join(root, path), 'utf8');
 }
 
-/** All TypeScript that people wrote, without markup: src without the generated code, test, scripts, ui. */
+/** All TypeScript that people wrote, without markup: src without the generated code, test, scripts. */
 export function readSources(): SourceFile[] {
   return repositoryPaths()
-    .filter((path) => /^(?:src|test|scripts|ui)\/.*\.c?ts$/.test(path) && !isGenerated(path))
+    .filter((path) => /^(?:src|test|scripts)\/.*\.c?ts$/.test(path) && !isGenerated(path))
     .map((path) => sourceFile(path, readText(path)));
 }
 
@@ -61,9 +66,9 @@ export function isGenerated(path: string): boolean {
   return path.startsWith('src/gen/');
 }
 
-/** The folder of src/ that a path lies in, such as `raft`; undefined outside src/. */
+/** The folder of src/ that a path lies in, such as `client` or `core/raft`; undefined outside src/. */
 export function sourceFolder(path: string): string | undefined {
-  return /^src\/([^/]+)\//.exec(path)?.[1];
+  return /^src\/((?:(?:core|daemon|frontends|registry)\/)?[^/]+)\//.exec(path)?.[1];
 }
 
 const importForms = [

@@ -1,6 +1,6 @@
-import type { Entry, MemberId, Message, Role } from '../../../src/raft/types.ts';
-import type { ReplicaEvent } from '../../../src/replica/events.ts';
-import type { ChangeEvent, CommandResult } from '../../../src/state-machine/types.ts';
+import type { Entry, MemberId, Message, Role } from '../../../src/core/raft/types.ts';
+import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
+import type { ChangeEvent, CommandResult } from '../../../src/core/state-machine/types.ts';
 import type { ConsulCall } from './consul/types.ts';
 
 /** Which instance: namespace, service and id, separated by `/`. */

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../src/base/clock.ts';
-import { ConsensusHost } from '../../../src/replica/consensus/consensus-host.ts';
-import type { ConsensusPort } from '../../../src/replica/consensus/consensus-port.ts';
-import type { LocalConsensus } from '../../../src/replica/consensus/local-consensus.ts';
-import { RemoteConsensus } from '../../../src/replica/consensus/remote-consensus.ts';
-import type { ReplicaTimes } from '../../../src/replica/times.ts';
+import { ConsensusHost } from '../../../src/core/replica/consensus/consensus-host.ts';
+import type { ConsensusPort } from '../../../src/core/replica/consensus/consensus-port.ts';
+import type { LocalConsensus } from '../../../src/core/replica/consensus/local-consensus.ts';
+import { RemoteConsensus } from '../../../src/core/replica/consensus/remote-consensus.ts';
+import type { ReplicaTimes } from '../../../src/core/replica/times.ts';
 import { memoryEndpoints } from './memory-endpoint.ts';
 
 /** What a thread of its own makes of a consensus side, without the thread. */

@@ -1,8 +1,8 @@
-import { isVoter, votersOnly } from '../../../src/raft/membership.ts';
-import type { LearnerRecord, MemberRecord, Membership } from '../../../src/raft/membership.ts';
-import type { RaftCore } from '../../../src/raft/raft-core.ts';
-import { decodeMembership, isMembershipData } from '../../../src/raft/system-entries.ts';
-import type { MemberId } from '../../../src/raft/types.ts';
+import { isVoter, votersOnly } from '../../../src/core/raft/membership.ts';
+import type { LearnerRecord, MemberRecord, Membership } from '../../../src/core/raft/membership.ts';
+import type { RaftCore } from '../../../src/core/raft/raft-core.ts';
+import { decodeMembership, isMembershipData } from '../../../src/core/raft/system-entries.ts';
+import type { MemberId } from '../../../src/core/raft/types.ts';
 
 /** The record that a member of this name always has in the tests. */
 export function recordOf(id: MemberId): MemberRecord {

@@ -1,8 +1,8 @@
 import { assert, must, unreachable } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type { Disk, DiskFile } from '../../../src/storage/disk.ts';
-import { assertRelativePath, nameOf, parentOf } from '../../../src/storage/disk-path.ts';
+import type { Disk, DiskFile } from '../../../src/core/storage/disk/disk.ts';
+import { assertRelativePath, nameOf, parentOf } from '../../../src/core/storage/disk/disk-path.ts';
 import type { CrashChoice, MemoryNode, SyncedFile } from './memory-tree.ts';
 import { MemoryDirectory, MemoryInode, memoryPageBytes } from './memory-tree.ts';
 

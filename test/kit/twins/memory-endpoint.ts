@@ -1,5 +1,5 @@
 import type { Clock } from '../../../src/base/clock.ts';
-import type { Endpoint } from '../../../src/replica/consensus/thread-link.ts';
+import type { Endpoint } from '../../../src/core/replica/consensus/thread-link.ts';
 
 /**
  * Two ends of what stands for the way between two threads: messages are cloned and moved as between real ones, and

@@ -1,6 +1,6 @@
 import { assert, must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
-import type { WireAcceptor } from '../../../src/transport/peer-wire.ts';
+import type { WireAcceptor } from '../../../src/core/transport/peer-wire.ts';
 
 /** What one packet of a memory network carries. */
 export type PacketKind = 'open' | 'accept' | 'batch' | 'end' | 'chunk' | 'credit' | 'answer' | 'form' | 'probe';

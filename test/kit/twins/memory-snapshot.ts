@@ -1,6 +1,6 @@
 import { type Lane, type MemoryNetwork, type Station } from './memory-network.ts';
-import type { OutgoingSnapshot } from '../../../src/transport/peer-wire.ts';
-import { PeerRefusal } from '../../../src/transport/peer-refusal.ts';
+import type { OutgoingSnapshot } from '../../../src/core/transport/peer-wire.ts';
+import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
 
 /** Chunks under way that the receiver has not taken yet. */
 const windowChunks = 4;

@@ -2,11 +2,11 @@ import { assert } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { StorageError } from '../../../src/base/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type { Disk } from '../../../src/storage/disk.ts';
+import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';
 import { MemoryStagedState, MemoryStateStore } from './memory-state-store.ts';
-import type { StateEngine, UnsealedState } from '../../../src/storage/state-engine.ts';
-import type { StateMark, StateStore } from '../../../src/storage/state-store.ts';
+import type { StateEngine, UnsealedState } from '../../../src/core/storage/state/state-engine.ts';
+import type { StateMark, StateStore } from '../../../src/core/storage/state/state-store.ts';
 
 export interface MemoryStateEngineOptions {
   /** Holds the directories, with a file CURRENT in each; the pairs are kept beside it. */

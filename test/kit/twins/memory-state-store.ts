@@ -1,19 +1,19 @@
 import { assert } from '../../../src/base/assert.ts';
 import { type Clock, nextTurn } from '../../../src/base/clock.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { FailStop } from '../../../src/storage/fail-stop.ts';
+import { FailStop } from '../../../src/core/storage/disk/fail-stop.ts';
 import type { StoredPair, StoredWrite } from './memory-state-medium.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';
-import { firstStateKey, markKey, openValue, sealValue } from '../../../src/storage/state-envelope.ts';
+import { firstStateKey, markKey, openValue, sealValue } from '../../../src/core/storage/state/state-envelope.ts';
 import {
   assertFollows,
   assertStateMark,
   decodeStateMark,
   emptyStateMark,
   encodeStateMark,
-} from '../../../src/storage/state-mark.ts';
-import { takeInSlices } from '../../../src/storage/state-slices.ts';
-import type { StateChange, StateMark, StateSnapshot, StateStore } from '../../../src/storage/state-store.ts';
+} from '../../../src/core/storage/state/state-mark.ts';
+import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
+import type { StateChange, StateMark, StateSnapshot, StateStore } from '../../../src/core/storage/state/state-store.ts';
 
 /**
  * The twin of LevelStateStore in memory: same envelopes, same refusals. Also the store of a member that has no

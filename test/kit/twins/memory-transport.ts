@@ -2,7 +2,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { type Lane, type MemoryNetwork, type Station } from './memory-network.ts';
 import { MemorySnapshot } from './memory-snapshot.ts';
-import { PeerTransport, type PeerTransportOptions } from '../../../src/transport/peer-transport.ts';
+import { PeerTransport, type PeerTransportOptions } from '../../../src/core/transport/peer-transport.ts';
 import type {
   IncomingEvents,
   OutgoingEvents,
@@ -10,9 +10,9 @@ import type {
   OutgoingSnapshot,
   PeerWire,
   WireAcceptor,
-} from '../../../src/transport/peer-wire.ts';
-import { PeerRefusal } from '../../../src/transport/peer-refusal.ts';
-import type { ProbeResult } from '../../../src/transport/types.ts';
+} from '../../../src/core/transport/peer-wire.ts';
+import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
+import type { ProbeResult } from '../../../src/core/transport/types.ts';
 
 export interface MemoryTransportOptions extends PeerTransportOptions {
   readonly network: MemoryNetwork;

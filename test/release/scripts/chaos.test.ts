@@ -11,7 +11,15 @@ const runMsMax = 280_000;
 
 function runChaos(): SpawnSyncReturns<string> {
   const report = mkdtempSync(join(tmpdir(), 'rollcall-chaos-report-'));
-  const script = ['-Urm', process.execPath, '--import', 'tsx', join(root, 'scripts/chaos.ts'), '--place', 'processes'];
+  const script = [
+    '-Urm',
+    process.execPath,
+    '--import',
+    'tsx',
+    join(root, 'scripts/test/chaos.ts'),
+    '--place',
+    'processes',
+  ];
   const faults = ['--faults', 'disks-full,failing-disk', '--members', '3', '--runs', '1', '--per-run', '2'];
   const load = ['--rate', '100', '--report', report];
   try {

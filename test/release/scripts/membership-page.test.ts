@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { commandsOf } from '../../../scripts/membership/operating-page.ts';
+import { commandsOf } from '../../../scripts/test/membership/operating-page.ts';
 import { root } from '../../kit/project/project.ts';
 
 it('takes the commands of one section', () => {
@@ -16,7 +16,7 @@ it('takes the commands of one section', () => {
 
 // The page names fixed ports: the script takes a network of its own, or else those of this machine.
 it('goes from one member to five and back by the commands of the page, under load, and loses nothing', () => {
-  const script = ['--import', 'tsx', join(root, 'scripts/follow-membership-page.ts')];
+  const script = ['--import', 'tsx', join(root, 'scripts/test/follow-membership-page.ts')];
   const run = spawnSync(process.execPath, script, { cwd: root, encoding: 'utf8', timeout: 280_000 });
   expect(run.stderr).toBe('');
   expect(run.stdout).toMatch(/^\d{3,} acknowledged writes, \d+ ids checked, members f g h$/m);

@@ -31,7 +31,7 @@ describe('what makes no sense is refused in a line', () => {
 
 describe('many seeds', () => {
   it('end with their workers when they are told to', async () => {
-    const args = ['--import', 'tsx', join(root, 'scripts/simulate.ts'), '--minutes', '5', '--workers', '2'];
+    const args = ['--import', 'tsx', join(root, 'scripts/test/simulate.ts'), '--minutes', '5', '--workers', '2'];
     const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'ignore'] });
     const exited = once(child, 'exit');
     const said: string[] = [];

@@ -1,9 +1,9 @@
 // What the parsers let through must fit into a command: the state machine asserts its own bounds, and a broken
 // assertion ends the member. Both sides are asked about the same texts, so that neither can move alone.
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { toOperations } from '../../../src/api/session-operations.ts';
-import { parseSession } from '../../../src/api/parse-session.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import {
   parseBatchRegister,
   parseDeregister,
@@ -11,13 +11,13 @@ import {
   parseRegister,
   parseRevokeLease,
   parseUpdate,
-} from '../../../src/api/parse-writes.ts';
+} from '../../../src/registry/api/registry/parse-writes.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { decodeCommand, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
-import type { Command, CommandBody } from '../../../src/state-machine/types.ts';
+import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import type { Command, CommandBody } from '../../../src/core/state-machine/types.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;

@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { ReplicatedAccessApi } from '../../../src/api/access-api.ts';
-import { Admission } from '../../../src/api/admission.ts';
-import { parseCreateToken, parseRevokeToken } from '../../../src/api/parse-access.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
-import { Access } from '../../../src/auth/access.ts';
-import { hashOfToken } from '../../../src/base/token-text.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { ReplicatedAccessApi } from '../../../src/registry/api/access/access-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { parseCreateToken, parseRevokeToken } from '../../../src/registry/api/access/parse-access.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
+import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { Replica } from '../../../src/replica/types.ts';
+import type { Replica } from '../../../src/core/replica/types.ts';
 import {
   accessBounds,
   type AccessCommand,
   accessTableName,
   encodeAccessCommand,
-} from '../../../src/state-machine/access-table.ts';
-import type { Command } from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/tables/access-table.ts';
+import type { Command } from '../../../src/core/state-machine/types.ts';
 import { noSessions } from '../../kit/doubles/replica-double.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Admission, type CallKind } from '../../../src/api/admission.ts';
-import { apiBounds } from '../../../src/api/bounds.ts';
+import { Admission, type CallKind } from '../../../src/registry/api/admission.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
 
 const somebody = { actor: 'anonymous' };
 

@@ -1,15 +1,20 @@
 // One row for each bound of the api: what is exactly at it passes, one more is refused by the field's name. A bound
 // without a row does not compile, and one whose row names another test fails where that test does not know it.
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { parseAddMember, parseRemoveMember } from '../../../src/api/parse-cluster.ts';
-import { parsePutConfig } from '../../../src/api/parse-config.ts';
-import { parseDiscover, parseListServices, parseStatus, parseWatch } from '../../../src/api/parse-reads.ts';
-import { parseSession } from '../../../src/api/parse-session.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
-import { parseReportCalls } from '../../../src/api/parse-map.ts';
-import { parseSetPolicy } from '../../../src/api/parse-policies.ts';
-import { parseDrain, parseResolve } from '../../../src/api/parse-traffic.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { parseAddMember, parseRemoveMember } from '../../../src/registry/api/cluster/parse-cluster.ts';
+import { parsePutConfig } from '../../../src/registry/api/config/parse-config.ts';
+import {
+  parseDiscover,
+  parseListServices,
+  parseStatus,
+  parseWatch,
+} from '../../../src/registry/api/registry/parse-reads.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
+import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
+import { parseDrain, parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import {
   parseBatchRegister,
   parseDeregister,
@@ -18,8 +23,8 @@ import {
   parseRegister,
   parseRevokeLease,
   parseUpdate,
-} from '../../../src/api/parse-writes.ts';
-import { varintLength, WireWriter } from '../../../src/base/wire-writer.ts';
+} from '../../../src/registry/api/registry/parse-writes.ts';
+import { varintLength, WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { readText } from '../../kit/project/project.ts';
 import {

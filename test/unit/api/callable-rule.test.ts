@@ -1,13 +1,13 @@
 // Three places have the rule, since each reads instances in its own way. If they differed, a metric, a filter and
 // Resolve would give different answers about one instance.
 import { expect, it } from 'vitest';
-import { candidateOf } from '../../../src/api/candidate.ts';
-import { isCallable as isChosen } from '../../../src/base/choose-instances.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { compileFilter } from '../../../src/filter/compile-filter.ts';
+import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
+import { isCallable as isChosen } from '../../../src/base/instances/choose-instances.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { compileFilter } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { encodeDrain } from '../../../src/state-machine/condition-codec.ts';
-import { isCallable, writeView } from '../../../src/state-machine/view-codec.ts';
+import { encodeDrain } from '../../../src/core/state-machine/codecs/condition-codec.ts';
+import { isCallable, writeView } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { anyInstance } from '../filter/any-instance.ts';
 
 const drain = encodeDrain({

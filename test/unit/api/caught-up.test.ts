@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseDrain } from '../../../src/api/parse-traffic.ts';
-import type { DrainAnswer } from '../../../src/api/traffic-types.ts';
+import { parseDrain } from '../../../src/registry/api/traffic/parse-traffic.ts';
+import type { DrainAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { peerStatus } from '../../kit/doubles/replica-double.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { readChanges } from '../../../src/api/changes-page.ts';
-import { renderListChanges } from '../../../src/grpc/render-registry.ts';
-import type { ChangeEvent } from '../../../src/state-machine/types.ts';
+import { readChanges } from '../../../src/registry/api/registry/changes-page.ts';
+import { renderListChanges } from '../../../src/frontends/grpc/render-registry.ts';
+import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
 import { RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
 
 /** What gRPC clients accept by default. */

@@ -1,12 +1,12 @@
 // What a first registration may leave out, and what is chosen then.
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
-import { parseRegister } from '../../../src/api/parse-writes.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
+import { parseRegister } from '../../../src/registry/api/registry/parse-writes.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { reachableAddress } from '../../../src/grpc/call-context.ts';
+import { reachableAddress } from '../../../src/frontends/grpc/call-context.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { fieldOf, plainEndpoint, refusalOf } from '../../kit/support/api/requests.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';

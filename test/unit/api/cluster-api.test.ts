@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ReplicaClusterApi } from '../../../src/api/cluster-api.ts';
+import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { recordedMember } from '../../kit/doubles/scripted-admin.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 
 it('no more than configKeysMax keys are created; those that are there still change', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import type { ConfigBatch } from '../../../src/api/config-types.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 

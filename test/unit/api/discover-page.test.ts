@@ -1,13 +1,13 @@
 // Pages of a discover with a filter: short ones, empty ones, and what is looked at for each.
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { parseDiscover } from '../../../src/api/parse-reads.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
-import type { DiscoverAnswer } from '../../../src/api/types.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
+import type { DiscoverAnswer } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { BatchItem } from '../../../src/state-machine/types.ts';
+import type { BatchItem } from '../../../src/core/state-machine/types.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
 

@@ -1,11 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { parseDrain, parseExplain, parseResolve, parseUndrain } from '../../../src/api/parse-traffic.ts';
-import type { DrainAnswer, UndrainAnswer } from '../../../src/api/traffic-types.ts';
-import { Access, type AccessChange } from '../../../src/auth/access.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import {
+  parseDrain,
+  parseExplain,
+  parseResolve,
+  parseUndrain,
+} from '../../../src/registry/api/traffic/parse-traffic.ts';
+import type { DrainAnswer, UndrainAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
+import { Access, type AccessChange } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { drainTableName, encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
-import { accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
+import { accessTableName, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;

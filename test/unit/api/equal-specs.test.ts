@@ -1,9 +1,9 @@
 // Protobuf gives a map no order, and clients in Go write another one each time: the same request has other bytes.
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
-import { parseBatchRegister, parseRegister, parseUpdate } from '../../../src/api/parse-writes.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
+import { parseBatchRegister, parseRegister, parseUpdate } from '../../../src/registry/api/registry/parse-writes.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainSpec, registerBytes, specBytes } from '../../kit/support/api/requests.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseTxnConfig } from '../../../src/api/parse-config.ts';
+import { parseTxnConfig } from '../../../src/registry/api/config/parse-config.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

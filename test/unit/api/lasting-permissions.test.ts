@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { parseDiscover, parseListChanges, parseWatch } from '../../../src/api/parse-reads.ts';
-import { parseExplain } from '../../../src/api/parse-traffic.ts';
-import { StreamUses } from '../../../src/auth/identity.ts';
+import { parseDiscover, parseListChanges, parseWatch } from '../../../src/registry/api/registry/parse-reads.ts';
+import { parseExplain } from '../../../src/registry/api/traffic/parse-traffic.ts';
+import { StreamUses } from '../../../src/registry/auth/identity.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };

@@ -1,8 +1,8 @@
 // What needs feature level 4 of the cluster: refused below it by the field's name.
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { parseRegister, parseSetStatus, parseUpdate } from '../../../src/api/parse-writes.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { parseRegister, parseSetStatus, parseUpdate } from '../../../src/registry/api/registry/parse-writes.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainSpec, registerBytes } from '../../kit/support/api/requests.ts';

@@ -9,7 +9,7 @@ import {
   parseRollbackConfig,
   parseTxnConfig,
   parseWatchConfig,
-} from '../../../src/api/parse-config.ts';
+} from '../../../src/registry/api/config/parse-config.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { fieldOf } from '../../kit/support/api/requests.ts';

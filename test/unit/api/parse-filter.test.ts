@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
-import { parseDiscover } from '../../../src/api/parse-reads.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { discoverWith, texts, watchWith } from './parse-requests.ts';
 import { fieldOf, refusalOf } from '../../kit/support/api/requests.ts';

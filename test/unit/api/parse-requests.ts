@@ -1,10 +1,10 @@
 // Requests as clients build them, to be changed in one place by a test.
-import type { SessionCommand } from '../../../src/api/parse-session.ts';
-import { parseSession } from '../../../src/api/parse-session.ts';
-import { parseDiscover, parseWatch } from '../../../src/api/parse-reads.ts';
-import { parseBatchRegister } from '../../../src/api/parse-writes.ts';
-import type { BatchRegisterRequest } from '../../../src/api/types.ts';
-import type { ViewMatcher } from '../../../src/filter/types.ts';
+import type { SessionCommand } from '../../../src/registry/api/sessions/parse-session.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
+import { parseDiscover, parseWatch } from '../../../src/registry/api/registry/parse-reads.ts';
+import { parseBatchRegister } from '../../../src/registry/api/registry/parse-writes.ts';
+import type { BatchRegisterRequest } from '../../../src/registry/api/types.ts';
+import type { ViewMatcher } from '../../../src/core/filter/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { plainSpec } from '../../kit/support/api/requests.ts';
 

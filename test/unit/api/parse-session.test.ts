@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseSession } from '../../../src/api/parse-session.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { operations, session, write } from './parse-requests.ts';
 import { fieldOf, plainSpec, refusalOf } from '../../kit/support/api/requests.ts';

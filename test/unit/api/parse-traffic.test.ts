@@ -6,7 +6,7 @@ import {
   parseReportHealth,
   parseResolve,
   parseUndrain,
-} from '../../../src/api/parse-traffic.ts';
+} from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { refusalOf } from '../../kit/support/api/requests.ts';
 

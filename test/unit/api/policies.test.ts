@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { parseListPolicies, parseSetPolicy } from '../../../src/api/parse-policies.ts';
-import { parseResolve } from '../../../src/api/parse-traffic.ts';
-import { countOverdueRoutes } from '../../../src/api/policies.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { parseListPolicies, parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
+import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
+import { countOverdueRoutes } from '../../../src/registry/api/traffic/policies.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { renderListPolicies } from '../../../src/grpc/render-traffic.ts';
+import { renderListPolicies } from '../../../src/frontends/grpc/render-traffic.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;

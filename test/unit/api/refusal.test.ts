@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { refusal } from '../../../src/api/refusal.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { refusal } from '../../../src/registry/api/refusal.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';

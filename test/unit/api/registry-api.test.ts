@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { ReplicaClusterApi } from '../../../src/api/cluster-api.ts';
-import { decodePageToken, encodePageToken } from '../../../src/api/page-token.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
+import { decodePageToken, encodePageToken } from '../../../src/registry/api/registry/page-token.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import type {
   BatchRegisterItem,
   DiscoverRequest,
   ListServicesRequest,
   RegisterRequest,
-} from '../../../src/api/types.ts';
+} from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { fieldOf, specBytes } from '../../kit/support/api/requests.ts';
 

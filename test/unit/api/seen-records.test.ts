@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { parseListConfig } from '../../../src/api/parse-config.ts';
-import { parseListNamespaces } from '../../../src/api/parse-reads.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
-import { Access } from '../../../src/auth/access.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { parseListConfig } from '../../../src/registry/api/config/parse-config.ts';
+import { parseListNamespaces } from '../../../src/registry/api/registry/parse-reads.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import {
   type AccessCommand,
   accessTableName,
   encodeAccessCommand,
   type Rule,
-} from '../../../src/state-machine/access-table.ts';
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 import { noSessions } from '../../kit/doubles/replica-double.ts';

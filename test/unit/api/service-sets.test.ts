@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { ServiceSets, type SetQuery } from '../../../src/api/service-sets.ts';
-import { compileFilter, matchAll } from '../../../src/filter/compile-filter.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { ServiceSets, type SetQuery } from '../../../src/registry/api/traffic/service-sets.ts';
+import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 import { cases } from '../../kit/project/effort.ts';
 import { anyInstance } from '../filter/any-instance.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { type ServiceQuestion, ServiceView } from '../../../src/api/service-view.ts';
-import type { Access } from '../../../src/auth/access.ts';
+import { type ServiceQuestion, ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import type { Access } from '../../../src/registry/auth/access.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { compileFilter, matchAll } from '../../../src/filter/compile-filter.ts';
-import type { AppliedTurn } from '../../../src/replica/types.ts';
+import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
+import type { AppliedTurn } from '../../../src/core/replica/types.ts';
 import { anyInstance } from '../filter/any-instance.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 

@@ -1,14 +1,14 @@
 // The bounds of what sessions hold of a member, as they are where nothing else is configured.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { SessionHub } from '../../../src/api/session-hub.ts';
-import { SessionRenewals } from '../../../src/api/session-renewals.ts';
-import { SessionSlots } from '../../../src/api/session-slots.ts';
-import type { SessionCall, SessionSink } from '../../../src/api/types.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
+import { SessionRenewals } from '../../../src/registry/api/sessions/session-renewals.ts';
+import { SessionSlots } from '../../../src/registry/api/sessions/session-slots.ts';
+import type { SessionCall, SessionSink } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import type { RenewResult } from '../../../src/replica/types.ts';
-import type { CommandResult } from '../../../src/state-machine/types.ts';
+import type { RenewResult } from '../../../src/core/replica/types.ts';
+import type { CommandResult } from '../../../src/core/state-machine/types.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 
 const sink: SessionSink = { send: () => undefined, end: () => undefined };

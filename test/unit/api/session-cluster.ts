@@ -1,4 +1,4 @@
-import { SessionHub } from '../../../src/api/session-hub.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import type {
   CheckedOperation,
   CheckedSpec,
@@ -6,10 +6,10 @@ import type {
   SessionCall,
   SessionResult,
   SessionSink,
-} from '../../../src/api/types.ts';
+} from '../../../src/registry/api/types.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { InstanceName } from '../../../src/state-machine/types.ts';
+import type { InstanceName } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 
 type Answer<Kind extends SessionAnswer['kind']> = Extract<SessionAnswer, { readonly kind: Kind }>;

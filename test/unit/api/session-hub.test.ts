@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { must } from '../../../src/base/assert.ts';
 import { nameOf, remove, restore, SessionCluster, start, update } from './session-cluster.ts';
 

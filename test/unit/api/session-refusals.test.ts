@@ -1,12 +1,12 @@
 // What a session's stream is told by a member that cannot go on with it.
 import { expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { SessionHub } from '../../../src/api/session-hub.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { Command, CommandResult } from '../../../src/state-machine/types.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SessionCluster, start } from './session-cluster.ts';
 

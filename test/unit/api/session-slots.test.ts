@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SessionSlots } from '../../../src/api/session-slots.ts';
+import { SessionSlots } from '../../../src/registry/api/sessions/session-slots.ts';
 
 describe('SessionSlots', () => {
   it('lets as many in as it has room for, and the others in their order', async () => {

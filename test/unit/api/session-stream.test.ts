@@ -2,12 +2,12 @@
 // left behind when it is over.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/api/bounds.ts';
-import { SessionHub } from '../../../src/api/session-hub.ts';
-import type { SessionAnswer, SessionCall, SessionMessage } from '../../../src/api/types.ts';
+import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
+import type { SessionAnswer, SessionCall, SessionMessage } from '../../../src/registry/api/types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import type { Command, CommandResult } from '../../../src/state-machine/types.ts';
+import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { clusterOfDouble, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { nameOf, start } from './session-cluster.ts';
 

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { watchedKeys } from '../../../src/api/config-watch.ts';
-import { LocalCallers } from '../../../src/api/local-callers.ts';
-import { LockWaiters } from '../../../src/api/lock-waiters.ts';
-import { parseWatchConfig } from '../../../src/api/parse-config.ts';
-import { parseSession } from '../../../src/api/parse-session.ts';
-import { SessionHub } from '../../../src/api/session-hub.ts';
-import { TableWatchHub } from '../../../src/api/table-watch-hub.ts';
-import type { Caller } from '../../../src/api/types.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { watchedKeys } from '../../../src/registry/api/config/config-watch.ts';
+import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
+import { LockWaiters } from '../../../src/registry/api/locks/lock-waiters.ts';
+import { parseWatchConfig } from '../../../src/registry/api/config/parse-config.ts';
+import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
+import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
+import { TableWatchHub } from '../../../src/registry/api/config/table-watch-hub.ts';
+import type { Caller } from '../../../src/registry/api/types.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { encodeLockCommand, lockTableName } from '../../../src/state-machine/lock-table.ts';
+import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 

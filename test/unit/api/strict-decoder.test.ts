@@ -1,7 +1,12 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseDiscover, parseListServices, parseStatus, parseWatch } from '../../../src/api/parse-reads.ts';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
+import {
+  parseDiscover,
+  parseListServices,
+  parseStatus,
+  parseWatch,
+} from '../../../src/registry/api/registry/parse-reads.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import {
   parseDeregister,
   parseGrantLease,
@@ -9,7 +14,7 @@ import {
   parseRegister,
   parseRevokeLease,
   parseUpdate,
-} from '../../../src/api/parse-writes.ts';
+} from '../../../src/registry/api/registry/parse-writes.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';

@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
-import { TableWatchHub, type WatchedTable } from '../../../src/api/table-watch-hub.ts';
+import { TableWatchHub, type WatchedTable } from '../../../src/registry/api/config/table-watch-hub.ts';
 import { must } from '../../../src/base/assert.ts';
-import { type DrainCommand, drainTableName, encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
+import {
+  type DrainCommand,
+  drainTableName,
+  encodeDrainCommand,
+} from '../../../src/core/state-machine/tables/drain-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 

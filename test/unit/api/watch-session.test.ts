@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Admission } from '../../../src/api/admission.ts';
-import { ReplicatedRegistryApi } from '../../../src/api/registry-api.ts';
-import type { WatchCreateRequest, WatchSession } from '../../../src/api/types.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
+import type { WatchCreateRequest, WatchSession } from '../../../src/registry/api/types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
-import { unknownAgeMs } from '../../../src/replica/serving/freshness.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 import { kinds, TestSink } from '../watch/follower.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Access } from '../../../src/auth/access.ts';
-import { StreamUses } from '../../../src/auth/identity.ts';
-import { type AccessCommand, accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
+import { StreamUses } from '../../../src/registry/auth/identity.ts';
+import {
+  type AccessCommand,
+  accessTableName,
+  encodeAccessCommand,
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 
 /** The state of a member, and who may do what by it. */

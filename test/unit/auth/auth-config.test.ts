@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { authSchema, issuersOf } from '../../../src/server/auth-config.ts';
-import { needsQuotes } from '../../../src/server/config-fields.ts';
+import { needsQuotes } from '../../../src/daemon/config/config-fields.ts';
 
 const sample = `
 administrators: [cert:operator, token:ci, "jwt:https://kubernetes.default.svc:system:serviceaccount:a:b", anonymous]

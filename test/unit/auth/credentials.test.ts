@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { Access } from '../../../src/auth/access.ts';
-import { Credentials } from '../../../src/auth/credentials.ts';
+import { Access } from '../../../src/registry/auth/access.ts';
+import { Credentials } from '../../../src/registry/auth/credentials.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { hashOfToken } from '../../../src/base/token-text.ts';
-import { accessTableName, encodeAccessCommand } from '../../../src/state-machine/access-table.ts';
+import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { accessTableName, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';
 
 it('refuses an identity of more than 256 bytes, and says what to use instead', async () => {

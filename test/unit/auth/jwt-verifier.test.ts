@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { type CryptoKey, exportSPKI, importJWK, SignJWT, UnsecuredJWT } from 'jose';
 import { describe, expect, it, vi } from 'vitest';
-import { jwtAlgorithms, jwtBounds, JwtVerifier } from '../../../src/auth/jwt-verifier.ts';
+import { jwtAlgorithms, jwtBounds, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';

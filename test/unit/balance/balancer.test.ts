@@ -6,7 +6,7 @@ import {
   type BalancerOptions,
   policies,
   type Target,
-} from '../../../src/balance/balancer.ts';
+} from '../../../src/base/balance/balancer.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 
 const far = { weight: 100, zone: 'b' };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Balancer, type BalancerOptions, type Policy, type Target } from '../../../src/balance/balancer.ts';
+import { Balancer, type BalancerOptions, type Policy, type Target } from '../../../src/base/balance/balancer.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 
 // A million calls to 100 instances, compared with what probability says.

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { certificateTrouble } from '../../../src/base/certificate-age.ts';
+import { certificateTrouble } from '../../../src/base/security/certificate-age.ts';
 
 it.each([
   [31, undefined],

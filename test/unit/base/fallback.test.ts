@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { callableSet } from '../../../src/base/choose-instances.ts';
-import { Recovery, recoveryMs, withFallback } from '../../../src/base/fallback.ts';
+import { callableSet } from '../../../src/base/instances/choose-instances.ts';
+import { Recovery, recoveryMs, withFallback } from '../../../src/base/instances/fallback.ts';
 
 function setOf(count: number) {
   return callableSet(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { textOf } from '../../../src/base/file-text.ts';
+import { textOf } from '../../../src/base/text/file-text.ts';
 
 const text = 'o: José\n# 東京 €\n';
 const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le');

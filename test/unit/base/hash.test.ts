@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { extendPrefixHash } from '../../../src/base/hash.ts';
+import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
 
 const copiedBytesMax = 16 * 1024 - 24;
 

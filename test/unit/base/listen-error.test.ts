@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isListenError, listenErrorText } from '../../../src/base/listen-error.ts';
+import { isListenError, listenErrorText } from '../../../src/base/net/listen-error.ts';
 
 it.each([
   ['EADDRINUSE', 'Is another member running here?'],

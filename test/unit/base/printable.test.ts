@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { printable, printableJson } from '../../../src/base/printable.ts';
+import { printable, printableJson } from '../../../src/base/text/printable.ts';
 
 /** Escape, delete, C1, direction, zero width, separators of lines, and a tag above U+FFFF. */
 const steering = '\u001b\u007f\u0085\u009b\u061c\u200b\u200f\u202e\u2028\u2029\u2066\ufeff\u{e0041}';

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { WireError, WireReader } from '../../../src/base/wire-reader.ts';
-import { WireWriter, varintLength } from '../../../src/base/wire-writer.ts';
+import { WireError, WireReader } from '../../../src/base/encoding/wire-reader.ts';
+import { WireWriter, varintLength } from '../../../src/base/encoding/wire-writer.ts';
 
 protobuf.util.Long = null as unknown as typeof protobuf.util.Long;
 protobuf.configure();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { FileError, shownProblem } from '../../../src/base/file-text.ts';
-import { readYaml } from '../../../src/base/yaml-text.ts';
+import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
+import { readYaml } from '../../../src/base/text/yaml-text.ts';
 
 const valuesIn = (text: string): unknown[] => readYaml(text, 'f').map(({ value }) => value);
 

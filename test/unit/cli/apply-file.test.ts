@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { applyBounds } from '../../../src/cli/registry/apply-bounds.ts';
 import { batchesOf } from '../../../src/cli/registry/apply-command.ts';
 import { checkUnique, parseDeclared } from '../../../src/cli/registry/apply-file.ts';
-import { FileError, shownProblem } from '../../../src/base/file-text.ts';
+import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
 import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
 
 const one = 'service: db\nid: a\nendpoints: [sql=postgres://10.0.0.9:5432]\n';

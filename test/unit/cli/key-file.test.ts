@@ -1,7 +1,7 @@
 import { parseEnv } from 'node:util';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { FileError, textOf } from '../../../src/base/file-text.ts';
+import { FileError, textOf } from '../../../src/base/text/file-text.ts';
 import { envValue } from '../../../src/cli/config/env-text.ts';
 import { exportText } from '../../../src/cli/config/export-text.ts';
 import { formatOf, type KeyFormat, parseKeys } from '../../../src/cli/config/key-file.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkAlone } from '../../../src/cli/cluster/recover-command.ts';
-import { keepsQuorum, votersOnly } from '../../../src/raft/membership.ts';
+import { keepsQuorum, votersOnly } from '../../../src/core/raft/membership.ts';
 import type { MemberReport } from '../../../src/client/types.ts';
 
 const voters = ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, peerAddress: `${id}:1`, directoryId: id.repeat(32) }));

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { filterOf } from '../../../src/consul/filter.ts';
-import { BadRequest } from '../../../src/consul/parameters.ts';
-import { entryOf, sample } from '../../../src/consul/shapes.ts';
+import { filterOf } from '../../../src/frontends/consul/filter.ts';
+import { BadRequest } from '../../../src/frontends/consul/parameters.ts';
+import { entryOf, sample } from '../../../src/frontends/consul/shapes.ts';
 
 const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
 const metadata = { version: '2', 'a.b': 'c' };

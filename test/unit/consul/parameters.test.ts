@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { BadRequest, durationMs, Parameters } from '../../../src/consul/parameters.ts';
+import { BadRequest, durationMs, Parameters } from '../../../src/frontends/consul/parameters.ts';
 
 describe("parameters of Consul's interface", () => {
   it.each([

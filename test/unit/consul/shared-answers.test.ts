@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { ServiceSet } from '../../../src/api/service-sets.ts';
-import { SharedQuota } from '../../../src/base/shared-quota.ts';
-import { ResponseWork } from '../../../src/consul/response-work.ts';
+import type { ServiceSet } from '../../../src/registry/api/traffic/service-sets.ts';
+import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { ResponseWork } from '../../../src/frontends/consul/responses/response-work.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
-import { SharedAnswers } from '../../../src/consul/shared-answers.ts';
+import { SharedAnswers } from '../../../src/frontends/consul/responses/shared-answers.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('makes an answer once for all who ask the same of the same instances', async () => {

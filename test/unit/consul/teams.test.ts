@@ -1,6 +1,6 @@
 // Two teams share a node, as they do behind a load balancer.
 import { beforeEach, describe, expect, it } from 'vitest';
-import { checkSpec } from '../../../src/api/parse-spec.ts';
+import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

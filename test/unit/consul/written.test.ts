@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { entryOf } from '../../../src/consul/shapes.ts';
-import { type Written, writtenIn } from '../../../src/consul/written.ts';
+import { entryOf } from '../../../src/frontends/consul/shapes.ts';
+import { type Written, writtenIn } from '../../../src/frontends/consul/registrations/written.ts';
 
 const check = { id: 'service:web', name: 'web', type: 'ttl', status: 'passing' } as const;
 const written: Written = {

@@ -50,7 +50,7 @@ describe('tables', () => {
   });
 
   it('have each reason of /healthz', () => {
-    const [, type = ''] = /NotServingReason =(.*?);/s.exec(readText('src/http/health-report.ts')) ?? [];
+    const [, type = ''] = /NotServingReason =(.*?);/s.exec(readText('src/frontends/http/health-report.ts')) ?? [];
     const reasons = type.match(/[\w-]+/g) ?? [];
     const told = cellsBehind(page, '## A member waits').flatMap((cell) => cell.match(/[\w-]+/g) ?? []);
     expect(new Set(told)).toEqual(new Set(reasons));

@@ -3,7 +3,7 @@ import { readText, repositoryPaths } from '../../kit/project/project.ts';
 
 describe('the problems of a change in docs/reference/errors.md', () => {
   it('are those that members give, each once', () => {
-    const replica = repositoryPaths().filter((path) => /^src\/replica\/.*\.ts$/.test(path));
+    const replica = repositoryPaths().filter((path) => /^src\/core\/replica\/.*\.ts$/.test(path));
     const given = replica.map(readText).flatMap((text) => [
       ...[...text.matchAll(/\bmembershipRefused\(\s*'([\w-]+)'/g)].map(([, problem]) => problem),
       // By the name that the core has for it.

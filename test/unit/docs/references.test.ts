@@ -10,13 +10,15 @@ describe('docs/reference/errors.md', () => {
     return { reason: reason ?? '', code, retry, when: when ?? '' };
   });
   /** What clients meet: not what members tell each other, and not the errors of the client library itself. */
-  const sources = repositoryPaths().filter((path) => /^src\/(?:api|auth|grpc|watch|replica)\/.*\.ts$/.test(path));
-  const betweenMembers = ['src/replica/serving/snapshot-exchange.ts', 'src/replica/serving/peer-requests.ts'];
+  const sources = repositoryPaths().filter((path) =>
+    /^src\/\w+\/(?:api|auth|grpc|limits|watch|replica)\/.*\.ts$/.test(path),
+  );
+  const betweenMembers = ['src/core/replica/serving/snapshot-exchange.ts', 'src/core/replica/serving/peer-requests.ts'];
   const given = sources
     .filter((path) => !betweenMembers.includes(path))
     .flatMap((path) => constructionsIn(readText(path)).map((construction) => ({ path, ...construction })));
   /** Refusals of the state machine come out as errors of the same reason. */
-  const refusals = [...readText('src/state-machine/types.ts').matchAll(/^ {2}\| '([A-Z_]+)';?$/gm)].map(
+  const refusals = [...readText('src/core/state-machine/types.ts').matchAll(/^ {2}\| '([A-Z_]+)';?$/gm)].map(
     ([, name]) => name,
   );
 
@@ -105,7 +107,7 @@ describe('documents', () => {
   it('are looked at, and a wrong name is seen', () => {
     expect(documents).toContain('docs/GUARANTEES.md');
     expect(
-      ['src/raft', 'test/unit/raft/raft-paper-*.test.ts', 'src/{raft,api}', 'README.md'].filter(
+      ['src/core/raft', 'test/unit/raft/raft-paper-*.test.ts', 'src/{core,registry}', 'README.md'].filter(
         (path) => !isThere(path),
       ),
     ).toEqual([]);

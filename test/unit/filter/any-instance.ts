@@ -1,4 +1,4 @@
-import type { InstanceFilter } from '../../../src/filter/types.ts';
+import type { InstanceFilter } from '../../../src/core/filter/types.ts';
 
 /** Asks for nothing. */
 export const anyInstance: InstanceFilter = {

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { compileFilter, matchAll } from '../../../src/filter/compile-filter.ts';
-import type { InstanceFilter, InstanceStatus, MetadataCondition } from '../../../src/filter/types.ts';
-import { parseVersion } from '../../../src/filter/version.ts';
-import { isInRange, parseVersionRange } from '../../../src/filter/version-range.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
+import type { InstanceFilter, InstanceStatus, MetadataCondition } from '../../../src/core/filter/types.ts';
+import { parseVersion } from '../../../src/core/filter/version.ts';
+import { isInRange, parseVersionRange } from '../../../src/core/filter/version-range.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { anyInstance } from './any-instance.ts';
 

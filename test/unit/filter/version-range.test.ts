@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseVersion } from '../../../src/filter/version.ts';
-import type { VersionRange } from '../../../src/filter/version-range.ts';
-import { isInRange, parseVersionRange } from '../../../src/filter/version-range.ts';
+import { parseVersion } from '../../../src/core/filter/version.ts';
+import type { VersionRange } from '../../../src/core/filter/version-range.ts';
+import { isInRange, parseVersionRange } from '../../../src/core/filter/version-range.ts';
 import type { SimpleAlternative, SimpleTerm, SimpleVersion } from './simple-range.ts';
 import { isInSimpleRange, rangeText, versionText } from './simple-range.ts';
 

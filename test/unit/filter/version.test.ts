@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareVersions, parseVersion } from '../../../src/filter/version.ts';
+import { compareVersions, parseVersion } from '../../../src/core/filter/version.ts';
 
 /** From the oldest to the newest, as semver.org orders them and a little beyond. */
 const ascending = [

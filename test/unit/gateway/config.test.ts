@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { FileError, shownProblem } from '../../../src/base/file-text.ts';
+import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
 import { readText } from '../../kit/project/project.ts';
 

@@ -1,7 +1,7 @@
 import { fromJson, toJson } from '@bufbuild/protobuf';
 import { StructSchema, UninterpretedOptionSchema } from '@bufbuild/protobuf/wkt';
 import { expect, it } from 'vitest';
-import { parseForProto } from '../../../src/gateway/proto-numbers.ts';
+import { parseForProto } from '../../../src/gateway/grpc/proto-numbers.ts';
 
 it('a long integer stays a number in a field that takes any JSON', () => {
   const text = '{"id":1234567890123456789,"deep":{"list":[-1234567890123456789,"1234567890123456789"]}}';

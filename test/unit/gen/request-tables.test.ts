@@ -1,6 +1,11 @@
 // What the tables of requests say is tested with the decoder; here, what their generator refuses.
 import { describe, expect, it } from 'vitest';
-import { type FieldText, type Interface, publicFiles, readInterface } from '../../../scripts/docs-api/interface.ts';
+import {
+  type FieldText,
+  type Interface,
+  publicFiles,
+  readInterface,
+} from '../../../scripts/generate/docs-api/interface.ts';
 import { requestTables } from '../../../scripts/generate/request-tables.ts';
 import { root } from '../../kit/project/project.ts';
 
@@ -24,7 +29,8 @@ describe('the generator of the tables of requests', () => {
     ['a map with numbers as keys', { type: 'string', label: 'map', keyType: 'uint32' }],
     ['a map of messages', { type: 'Endpoint', label: 'map', keyType: 'string' }],
   ])('refuses %s that the decoder cannot read', (_what, change) => {
-    const refused = 'RegisterRequest.request_id: src/api/strict-decoder.ts cannot read this type in a request';
+    const refused =
+      'RegisterRequest.request_id: src/registry/api/decoding/strict-decoder.ts cannot read this type in a request';
     expect(() => requestTables(changed('RegisterRequest.request_id', change))).toThrow(refused);
   });
 

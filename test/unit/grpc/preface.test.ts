@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgePreface, prefaceBytes } from '../../../src/grpc/preface.ts';
+import { judgePreface, prefaceBytes } from '../../../src/frontends/grpc/preface.ts';
 import { clientHello } from '../../kit/support/grpc/raw-http2.ts';
 
 describe('judgePreface', () => {

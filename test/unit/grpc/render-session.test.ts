@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { SessionAnswer, SessionResult } from '../../../src/api/types.ts';
+import type { SessionAnswer, SessionResult } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { encodeRpcStatus } from '../../../src/base/rpc-status.ts';
+import { encodeRpcStatus } from '../../../src/base/encoding/rpc-status.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
-import { renderSessionAnswer } from '../../../src/grpc/render-session.ts';
+import { renderSessionAnswer } from '../../../src/frontends/grpc/render-session.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
 
 const { v1 } = rollcall;

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { returnWhenWritten, takeBuffer } from '../../../src/grpc/wire/spare-buffers.ts';
+import { returnWhenWritten, takeBuffer } from '../../../src/frontends/grpc/wire/spare-buffers.ts';
 
 function written(bytes: number, error?: Error): Buffer {
   const buffer = Buffer.alloc(bytes);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runWireCase } from '../../../scripts/fuzz/wire-case.ts';
+import { runWireCase } from '../../kit/fuzz/wire-case.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
 it('the wire serves any right connection, and keeps nothing of a damaged one', async () => {

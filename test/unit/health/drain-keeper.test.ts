@@ -5,9 +5,13 @@ import {
   drainTableName,
   type DrainCommand,
   encodeDrainCommand,
-} from '../../../src/state-machine/drain-table.ts';
-import { encodePolicyCommand, policyTableName, type VersionShare } from '../../../src/state-machine/policy-table.ts';
-import { storedRouteOf } from '../../../src/state-machine/view-codec.ts';
+} from '../../../src/core/state-machine/tables/drain-table.ts';
+import {
+  encodePolicyCommand,
+  policyTableName,
+  type VersionShare,
+} from '../../../src/core/state-machine/tables/policy-table.ts';
+import { storedRouteOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 
 const cluster = new CheckedCluster();

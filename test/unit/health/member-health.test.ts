@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { checkerBounds } from '../../../src/health/checker.ts';
-import { specOf, statusOf } from '../../../src/state-machine/view-codec.ts';
+import { checkerBounds } from '../../../src/registry/health/checker.ts';
+import { specOf, statusOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 

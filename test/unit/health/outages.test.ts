@@ -1,7 +1,7 @@
 // Produces the outages that docs/health-checks.md lists, and compares who is called.
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ServiceSets } from '../../../src/api/service-sets.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
+import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { readText } from '../../kit/project/project.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';

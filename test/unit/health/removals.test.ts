@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { specOf, statusOf } from '../../../src/state-machine/view-codec.ts';
+import { specOf, statusOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 
 const { CheckFailure, CheckKind, InstanceStatus } = rollcall.v1;

@@ -1,7 +1,7 @@
 // Services that report their own health (TTL).
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { HealthReport } from '../../../src/health/types.ts';
+import type { HealthReport } from '../../../src/registry/health/types.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 
 const { CheckFailure, CheckKind } = rollcall.v1;

@@ -1,12 +1,12 @@
 // The rules by which members decide, each alone.
 import { describe, expect, it } from 'vitest';
-import { idHashOf } from '../../../src/base/choose-instances.ts';
+import { idHashOf } from '../../../src/base/instances/choose-instances.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { checkOf } from '../../../src/health/check.ts';
-import { CheckOrder } from '../../../src/health/check-order.ts';
-import { conclude } from '../../../src/health/conclusion.ts';
-import { type Opinion, opinionAfter } from '../../../src/health/opinion.ts';
-import { Sayings } from '../../../src/health/sayings.ts';
+import { checkOf } from '../../../src/registry/health/check.ts';
+import { CheckOrder } from '../../../src/registry/health/check-order.ts';
+import { conclude } from '../../../src/registry/health/conclusion.ts';
+import { type Opinion, opinionAfter } from '../../../src/registry/health/opinion.ts';
+import { Sayings } from '../../../src/registry/health/sayings.ts';
 import { viewOf } from '../../kit/support/health/views.ts';
 
 const { v1 } = rollcall;

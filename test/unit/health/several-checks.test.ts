@@ -1,7 +1,7 @@
 // Instances with more than one check, and those whose machine is all that is checked.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { ProbeResult, ProbeTarget } from '../../../src/health/probe.ts';
+import type { ProbeResult, ProbeTarget } from '../../../src/registry/health/probe.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 
 const { CheckFailure, CheckKind } = rollcall.v1;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { parseNetwork, targetProblem, type TargetRules } from '../../../src/health/targets.ts';
+import { parseNetwork, targetProblem, type TargetRules } from '../../../src/daemon/net/targets.ts';
 
 const rules: TargetRules = {
   listening: [

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import type { ConfigBatch } from '../../../src/api/config-types.ts';
+import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
-import { fileDescriptors } from '../../../src/grpc/file-descriptors.ts';
-import { renderBatch } from '../../../src/grpc/render-config.ts';
-import { apiTypesOf } from '../../../src/http/api-types.ts';
-import { ConfigEvents } from '../../../src/http/config-events.ts';
+import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
+import { renderBatch } from '../../../src/frontends/grpc/render-config.ts';
+import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
+import { ConfigEvents } from '../../../src/frontends/http/config-events.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('a stream of keys has one batch made, and the next one when that is taken', async () => {

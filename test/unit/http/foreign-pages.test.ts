@@ -1,9 +1,9 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { describe, expect, it } from 'vitest';
-import { Credentials } from '../../../src/auth/credentials.ts';
+import { Credentials } from '../../../src/registry/auth/credentials.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { ForeignPages } from '../../../src/http/foreign-pages.ts';
-import type { Route } from '../../../src/http/routes.ts';
+import { ForeignPages } from '../../../src/frontends/http/foreign-pages.ts';
+import type { Route } from '../../../src/daemon/http/routes.ts';
 
 const verify = async (token: string) => {
   if (token !== 'good') throw new RollcallError('UNAUTHENTICATED', 'no signature');

@@ -1,13 +1,13 @@
 import type { IncomingMessage } from 'node:http';
 import { fromBinary, toJsonString } from '@bufbuild/protobuf';
 import { expect, it, vi } from 'vitest';
-import { SharedQuota } from '../../../src/base/shared-quota.ts';
+import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { fileDescriptors as files } from '../../../src/grpc/file-descriptors.ts';
-import { apiTypesOf, messageNamed } from '../../../src/http/api-types.ts';
-import { JsonApi } from '../../../src/http/json-api.ts';
-import { jsonText } from '../../../src/http/json-pieces.ts';
+import { fileDescriptors as files } from '../../../src/frontends/grpc/file-descriptors.ts';
+import { apiTypesOf, messageNamed } from '../../../src/frontends/http/api-types.ts';
+import { JsonApi } from '../../../src/frontends/http/json-api.ts';
+import { jsonText } from '../../../src/frontends/http/json-pieces.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 const instances = Array.from({ length: 200 }, (_, i) => ({ spec: { id: `${i}`, metadata: { a: 'é"'.repeat(300) } } }));

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { expect, it } from 'vitest';
-import { SharedQuota } from '../../../src/base/shared-quota.ts';
+import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { prometheusTargetsRoute } from '../../../src/http/prometheus-targets.ts';
+import { prometheusTargetsRoute } from '../../../src/frontends/http/prometheus-targets.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('a list of more than 100,000 targets is refused, so that Prometheus keeps all that it knows', async () => {

@@ -3,7 +3,7 @@
 import { isIP, Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { Prober } from '../../../src/probe/prober.ts';
+import { Prober } from '../../../src/registry/probe/prober.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 
 const memberPort = 7400;

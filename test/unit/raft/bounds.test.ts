@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { heldMessagesMax } from '../../../src/raft/outbox.ts';
-import type { Message } from '../../../src/raft/types.ts';
+import { heldMessagesMax } from '../../../src/core/raft/outbox.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import { bytesOf } from './network.ts';
 import { membershipOf } from '../../kit/twins/memberships.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CatchUp } from '../../../src/raft/catch-up.ts';
+import { CatchUp } from '../../../src/core/raft/catch-up.ts';
 
 const max = 10;
 

@@ -1,5 +1,5 @@
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
-import type { MemberId } from '../../../src/raft/types.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import type { MemberId } from '../../../src/core/raft/types.ts';
 import { membershipText, recordOf } from '../../kit/twins/memberships.ts';
 import type { Network } from './network.ts';
 

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { holds, isJoint, leaveJoint } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import { decodeMembership, isMembershipData } from '../../../src/raft/system-entries.ts';
-import type { ConfirmedRead, Entry, MemberId, Message, ReadContext, SoftState } from '../../../src/raft/types.ts';
+import { holds, isJoint, leaveJoint } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import { decodeMembership, isMembershipData } from '../../../src/core/raft/system-entries.ts';
+import type { ConfirmedRead, Entry, MemberId, Message, ReadContext, SoftState } from '../../../src/core/raft/types.ts';
 import { mayHaveVote, membershipText } from '../../kit/twins/memberships.ts';
 import type { Member, Observer } from './member.ts';
 

@@ -1,9 +1,9 @@
 import { must } from '../../../src/base/assert.ts';
-import { emptyPrefixHash } from '../../../src/base/hash.ts';
-import type { RaftInitial } from '../../../src/raft/config.ts';
-import { noMembership } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import type { Entry, HardState, LogBase, Persist } from '../../../src/raft/types.ts';
+import { emptyPrefixHash } from '../../../src/base/encoding/hash.ts';
+import type { RaftInitial } from '../../../src/core/raft/config.ts';
+import { noMembership } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import type { Entry, HardState, LogBase, Persist } from '../../../src/core/raft/types.ts';
 
 /** What one member of a test cluster has on disk: a dumb twin of the log and hard state files. */
 export class Disk {

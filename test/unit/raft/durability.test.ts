@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { Durability } from '../../../src/raft/durability.ts';
+import { Durability } from '../../../src/core/raft/durability.ts';
 
 describe('Durability', () => {
   it('moves on with the reports, each of which covers all before it', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { candidaciesGivenUpMax, yieldTicks, yieldsMax } from '../../../src/raft/elections.ts';
+import { candidaciesGivenUpMax, yieldTicks, yieldsMax } from '../../../src/core/raft/elections.ts';
 import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';

@@ -1,6 +1,6 @@
 import { unreachable } from '../../../src/base/assert.ts';
-import { decodeMembership, isMembershipData } from '../../../src/raft/system-entries.ts';
-import type { Entry, Message, Persist, ReadContext, VoteRequest } from '../../../src/raft/types.ts';
+import { decodeMembership, isMembershipData } from '../../../src/core/raft/system-entries.ts';
+import type { Entry, Message, Persist, ReadContext, VoteRequest } from '../../../src/core/raft/types.ts';
 import { membershipText } from '../../kit/twins/memberships.ts';
 
 /** `3/2 "x"` is entry 3 of term 2 with data x; an empty entry has no data. */

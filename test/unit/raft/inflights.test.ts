@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { Inflights } from '../../../src/raft/inflights.ts';
+import { Inflights } from '../../../src/core/raft/inflights.ts';
 
 describe('Inflights', () => {
   it('is full at its bound of messages', () => {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { JointQuorum } from '../../../src/raft/joint-quorum.ts';
-import type { VoteResult } from '../../../src/raft/quorum.ts';
+import { JointQuorum } from '../../../src/core/raft/joint-quorum.ts';
+import type { VoteResult } from '../../../src/core/raft/quorum.ts';
 import { cases } from '../../kit/project/effort.ts';
 
 const numRuns = cases(500);

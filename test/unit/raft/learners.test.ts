@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { raftDefaults } from '../../../src/raft/config.ts';
-import { promotedSilenceHeartbeatsMax } from '../../../src/raft/reconfigure.ts';
+import { raftDefaults } from '../../../src/core/raft/config.ts';
+import { promotedSilenceHeartbeatsMax } from '../../../src/core/raft/reconfigure.ts';
 import { add, committed, demote, inForce, promote } from './changes.ts';
 import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';

@@ -1,5 +1,5 @@
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { MemberId } from '../../../src/raft/types.ts';
+import type { MemberId } from '../../../src/core/raft/types.ts';
 import { bytesOf, Network } from './network.ts';
 
 /** Which members hear which: `links[from][to]`. A member always hears itself. */

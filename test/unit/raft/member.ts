@@ -1,10 +1,10 @@
 import { must } from '../../../src/base/assert.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { raftDefaults } from '../../../src/raft/config.ts';
-import type { RaftConfig } from '../../../src/raft/config.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import { RaftCore } from '../../../src/raft/raft-core.ts';
-import { isSystemData } from '../../../src/raft/system-entries.ts';
+import { raftDefaults } from '../../../src/core/raft/config.ts';
+import type { RaftConfig } from '../../../src/core/raft/config.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import { RaftCore } from '../../../src/core/raft/raft-core.ts';
+import { isSystemData } from '../../../src/core/raft/system-entries.ts';
 import type {
   ConfirmedRead,
   Entry,
@@ -15,7 +15,7 @@ import type {
   Ready,
   SoftState,
   TransferEnd,
-} from '../../../src/raft/types.ts';
+} from '../../../src/core/raft/types.ts';
 import { Disk } from './disk.ts';
 
 export type Settings = Partial<Omit<RaftConfig, 'id' | 'boot' | 'random'>>;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import { add, committed, demote, inForce, promote, remove, replace } from './changes.ts';
 import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import { MembershipLog } from '../../../src/raft/membership-log.ts';
-import { encodeFeatureLevel, encodeMembership } from '../../../src/raft/system-entries.ts';
-import type { Entry } from '../../../src/raft/types.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import { MembershipLog } from '../../../src/core/raft/membership-log.ts';
+import { encodeFeatureLevel, encodeMembership } from '../../../src/core/raft/system-entries.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
 import { membershipOf } from '../../kit/twins/memberships.ts';
 import { bytesOf } from './network.ts';
 import { cases } from '../../kit/project/effort.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { checkMembership, isVoter, keepsQuorum, leaveJoint, membersOf } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import { planMembershipChange } from '../../../src/raft/membership-plan.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
-import { decodeMembership, encodeMembership } from '../../../src/raft/system-entries.ts';
+import { checkMembership, isVoter, keepsQuorum, leaveJoint, membersOf } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import { planMembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import { decodeMembership, encodeMembership } from '../../../src/core/raft/system-entries.ts';
 import { membershipOf, recordOf } from '../../kit/twins/memberships.ts';
 import { cases } from '../../kit/project/effort.ts';
 

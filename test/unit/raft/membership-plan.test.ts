@@ -11,10 +11,10 @@ import {
   noMembership,
   removedIdsMax,
   votersOnly,
-} from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import { planMembershipChange } from '../../../src/raft/membership-plan.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
+} from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import { planMembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
 
 const add = (id: string, autoPromote = false): MembershipChange => {

@@ -4,9 +4,9 @@ import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twi
 import type { Settings } from './member.ts';
 import { bytesOf, Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB } from './single.ts';
-import { encodeMembership } from '../../../src/raft/system-entries.ts';
-import { extendPrefixHash } from '../../../src/base/hash.ts';
-import type { LogBase } from '../../../src/raft/types.ts';
+import { encodeMembership } from '../../../src/core/raft/system-entries.ts';
+import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
+import type { LogBase } from '../../../src/core/raft/types.ts';
 
 /** Leader a of voters a, b and c, with `count` entries. */
 function led(count: number, settings: Settings = {}): Network {

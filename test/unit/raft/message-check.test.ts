@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { isWellFormed, peerNumberMax } from '../../../src/raft/message-check.ts';
-import { contextsPerMessageMax } from '../../../src/raft/read-forwards.ts';
-import { noMembership } from '../../../src/raft/membership.ts';
-import type { Message } from '../../../src/raft/types.ts';
+import { isWellFormed, peerNumberMax } from '../../../src/core/raft/message-check.ts';
+import { contextsPerMessageMax } from '../../../src/core/raft/read-forwards.ts';
+import { noMembership } from '../../../src/core/raft/membership.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, makeLeader } from './single.ts';
 

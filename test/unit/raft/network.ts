@@ -1,10 +1,10 @@
 import type { Random } from '../../../src/base/random.ts';
 import { must } from '../../../src/base/assert.ts';
-import { holds, membersOf, noMembership } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
-import type { MembershipChangeResult } from '../../../src/raft/reconfigure.ts';
-import type { MemberId, Message, ProposeResult } from '../../../src/raft/types.ts';
+import { holds, membersOf, noMembership } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import type { MembershipChangeResult } from '../../../src/core/raft/reconfigure.ts';
+import type { MemberId, Message, ProposeResult } from '../../../src/core/raft/types.ts';
 import { Checkers } from './checkers.ts';
 import { Member } from './member.ts';
 import { membershipOf } from '../../kit/twins/memberships.ts';

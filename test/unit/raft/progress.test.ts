@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { Progress } from '../../../src/raft/progress.ts';
+import { Progress } from '../../../src/core/raft/progress.ts';
 
 const limits = { inflightMessagesMax: 2, inflightBytesMax: 1000 };
 

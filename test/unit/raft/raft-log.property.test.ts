@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { extendPrefixHash } from '../../../src/base/hash.ts';
-import { RaftLog } from '../../../src/raft/raft-log.ts';
-import type { Entry } from '../../../src/raft/types.ts';
+import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
+import { RaftLog } from '../../../src/core/raft/raft-log.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
 import { bytesOf } from './network.ts';
 import { emptyBase, entriesOf } from './single.ts';
 

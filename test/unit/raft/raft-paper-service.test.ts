@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Message } from '../../../src/raft/types.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import { entryText } from './format.ts';
 import { Network } from './network.ts';
 import { membershipOf } from '../../kit/twins/memberships.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { contextsPerMessageMax, ReadForwards } from '../../../src/raft/read-forwards.ts';
-import { ReadRounds } from '../../../src/raft/read-rounds.ts';
-import type { ReadContext } from '../../../src/raft/types.ts';
+import { contextsPerMessageMax, ReadForwards } from '../../../src/core/raft/read-forwards.ts';
+import { ReadRounds } from '../../../src/core/raft/read-rounds.ts';
+import type { ReadContext } from '../../../src/core/raft/types.ts';
 
 const read = (counter: number, member = 'a', boot = 1): ReadContext => ({ member, boot, counter });
 const counters = (contexts: readonly ReadContext[]): number[] => contexts.map((context) => context.counter);

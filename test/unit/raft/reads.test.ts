@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { RaftCore } from '../../../src/raft/raft-core.ts';
-import type { ReadContext } from '../../../src/raft/types.ts';
+import type { RaftCore } from '../../../src/core/raft/raft-core.ts';
+import type { ReadContext } from '../../../src/core/raft/types.ts';
 import { recordOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';
 import { ackFromB, coreWith, drain, fromB, fromC, leaderOfFive, makeLeader, servingLeader } from './single.ts';

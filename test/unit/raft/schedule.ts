@@ -1,8 +1,8 @@
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { MemberId } from '../../../src/raft/types.ts';
-import { holds, isJoint, isVoter, membersOf } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/membership.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
+import type { MemberId } from '../../../src/core/raft/types.ts';
+import { holds, isJoint, isVoter, membersOf } from '../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../src/core/raft/membership.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import type { Member } from './member.ts';
 import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
 import { bytesOf, Network } from './network.ts';

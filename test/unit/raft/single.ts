@@ -1,9 +1,9 @@
-import { emptyPrefixHash, extendPrefixHash } from '../../../src/base/hash.ts';
+import { emptyPrefixHash, extendPrefixHash } from '../../../src/base/encoding/hash.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { raftDefaults } from '../../../src/raft/config.ts';
-import type { RaftConfig, RaftInitial } from '../../../src/raft/config.ts';
-import { RaftCore } from '../../../src/raft/raft-core.ts';
-import type { AppendRequest, Entry, LogBase, Message } from '../../../src/raft/types.ts';
+import { raftDefaults } from '../../../src/core/raft/config.ts';
+import type { RaftConfig, RaftInitial } from '../../../src/core/raft/config.ts';
+import { RaftCore } from '../../../src/core/raft/raft-core.ts';
+import type { AppendRequest, Entry, LogBase, Message } from '../../../src/core/raft/types.ts';
 import { membershipOf } from '../../kit/twins/memberships.ts';
 import { bytesOf } from './network.ts';
 

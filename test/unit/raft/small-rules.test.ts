@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { raftDefaults } from '../../../src/raft/config.ts';
-import { Durability } from '../../../src/raft/durability.ts';
-import { Inflights } from '../../../src/raft/inflights.ts';
-import { ReadForwards } from '../../../src/raft/read-forwards.ts';
-import type { Message, ReadContext } from '../../../src/raft/types.ts';
+import { raftDefaults } from '../../../src/core/raft/config.ts';
+import { Durability } from '../../../src/core/raft/durability.ts';
+import { Inflights } from '../../../src/core/raft/inflights.ts';
+import { ReadForwards } from '../../../src/core/raft/read-forwards.ts';
+import type { Message, ReadContext } from '../../../src/core/raft/types.ts';
 import { promote, remove } from './changes.ts';
 import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { bytesOf, Network } from './network.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { causeTextBytesMax, noMembership } from '../../../src/raft/membership.ts';
+import { causeTextBytesMax, noMembership } from '../../../src/core/raft/membership.ts';
 import {
   decodeFeatureLevel,
   decodeMembership,
@@ -12,7 +12,7 @@ import {
   isFeatureLevelData,
   isMembershipData,
   isSystemData,
-} from '../../../src/raft/system-entries.ts';
+} from '../../../src/core/raft/system-entries.ts';
 import { learnerOf, membershipOf, recordOf } from '../../kit/twins/memberships.ts';
 
 const full = membershipOf(['a', 'e'], {

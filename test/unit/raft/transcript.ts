@@ -1,5 +1,5 @@
-import type { Message } from '../../../src/raft/types.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import { add, committed, demote, inForce, promote, remove } from './changes.ts';
 import { contextText, entriesText, entryText, messageText, persistText } from './format.ts';
 import type { Observer, Settings } from './member.ts';

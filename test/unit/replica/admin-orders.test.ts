@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { WireError } from '../../../src/base/wire-reader.ts';
-import { type Membership, votersOnly } from '../../../src/raft/membership.ts';
-import type { MembershipChange } from '../../../src/raft/membership-plan.ts';
-import type { SoftState } from '../../../src/raft/types.ts';
-import { AdminOrders, ordersOpenMax } from '../../../src/replica/membership/admin-orders.ts';
-import type { ExecuteOutcome } from '../../../src/replica/forwarding/forward-codec.ts';
-import type { FormState, PeerStatus } from '../../../src/transport/types.ts';
+import { WireError } from '../../../src/base/encoding/wire-reader.ts';
+import { type Membership, votersOnly } from '../../../src/core/raft/membership.ts';
+import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
+import type { SoftState } from '../../../src/core/raft/types.ts';
+import { AdminOrders, ordersOpenMax } from '../../../src/core/replica/membership/admin-orders.ts';
+import type { ExecuteOutcome } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import type { FormState, PeerStatus } from '../../../src/core/transport/types.ts';
 import {
   decodeMembershipAnswer,
   decodeOrder,
   encodeOrder,
   type HandedOrder,
-} from '../../../src/replica/membership/order-codec.ts';
+} from '../../../src/core/replica/membership/order-codec.ts';
 
 const record = (id: string): Membership['voters'][number] => ({
   id,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ApplyLoop } from '../../../src/replica/serving/apply-loop.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { Entry } from '../../../src/raft/types.ts';
+import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 function entry(index: number): Entry {

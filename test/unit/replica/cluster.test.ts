@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { unknownAgeMs } from '../../../src/replica/serving/freshness.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { othersOf, refusalOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 

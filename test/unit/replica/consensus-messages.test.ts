@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ByteBatch } from '../../../src/replica/consensus/byte-batch.ts';
-import { packTurn, unpackTurn } from '../../../src/replica/consensus/consensus-messages.ts';
-import { CollectedTurn, type ConsensusTurn } from '../../../src/replica/consensus/consensus-turn.ts';
+import { ByteBatch } from '../../../src/core/replica/consensus/byte-batch.ts';
+import { packTurn, unpackTurn } from '../../../src/core/replica/consensus/consensus-messages.ts';
+import { CollectedTurn, type ConsensusTurn } from '../../../src/core/replica/consensus/consensus-turn.ts';
 
 const context = { member: 'a', boot: 1, counter: 2 };
 const members = { voters: [], outgoing: [], learners: [], learnersNext: [], removedIds: ['d'] };

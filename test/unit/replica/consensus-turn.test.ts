@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CollectedTurn, type ConsensusTurn, onlyAccepts } from '../../../src/replica/consensus/consensus-turn.ts';
+import { CollectedTurn, type ConsensusTurn, onlyAccepts } from '../../../src/core/replica/consensus/consensus-turn.ts';
 
 const accepting: ConsensusTurn = {
   ...new CollectedTurn().take(1),

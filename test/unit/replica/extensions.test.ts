@@ -1,11 +1,11 @@
 // What a new kind of record needs: a table, a task of the leader and a reader, none of which src/ knows.
 import { expect, it } from 'vitest';
 import { tablesLevel } from '../../../src/base/feature-levels.ts';
-import { fields, text, varint } from '../../../src/base/record-shape.ts';
-import type { Duty, DutyParts } from '../../../src/replica/duty.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { Table } from '../../../src/state-machine/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/state-machine/types.ts';
+import { fields, text, varint } from '../../../src/base/encoding/record-shape.ts';
+import type { Duty, DutyParts } from '../../../src/core/replica/duty.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { Table } from '../../../src/core/state-machine/tables/table.ts';
+import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 

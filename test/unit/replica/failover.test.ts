@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { Failover } from '../../../src/replica/consensus/failover.ts';
-import type { ProbeResult } from '../../../src/transport/types.ts';
+import { Failover } from '../../../src/core/replica/consensus/failover.ts';
+import type { ProbeResult } from '../../../src/core/transport/types.ts';
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { ApplyLoop } from '../../../src/replica/serving/apply-loop.ts';
+import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { Flusher } from '../../../src/replica/serving/flusher.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { Flusher } from '../../../src/core/replica/serving/flusher.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
 
 const hash = '0'.repeat(16);

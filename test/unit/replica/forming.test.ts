@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { votersOnly } from '../../../src/raft/membership.ts';
+import { votersOnly } from '../../../src/core/raft/membership.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { form, formStateOf } from '../../../src/replica/membership/forming.ts';
-import type { Identity, IdentityFile } from '../../../src/storage/directory-identity.ts';
-import type { FormState } from '../../../src/transport/types.ts';
+import { form, formStateOf } from '../../../src/core/replica/membership/forming.ts';
+import type { Identity, IdentityFile } from '../../../src/core/storage/directory/directory-identity.ts';
+import type { FormState } from '../../../src/core/transport/types.ts';
 
 const initialMembers = ['a', 'b', 'c'].map((id) => ({ id, peerAddress: `${id}:1` }));
 

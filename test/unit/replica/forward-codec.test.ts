@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { WireError } from '../../../src/base/wire-reader.ts';
+import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import {
   decodeAnswer,
   decodeRequest,
@@ -8,7 +8,7 @@ import {
   encodeRequest,
   type ForwardAnswer,
   type ForwardRequest,
-} from '../../../src/replica/forwarding/forward-codec.ts';
+} from '../../../src/core/replica/forwarding/forward-codec.ts';
 
 const requests: ForwardRequest[] = [
   {

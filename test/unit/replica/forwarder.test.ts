@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { ForwardAnswer } from '../../../src/replica/forwarding/forward-codec.ts';
-import { encodeAnswer, encodeRequest } from '../../../src/replica/forwarding/forward-codec.ts';
-import { Forwarder, lateAnswerTicks } from '../../../src/replica/forwarding/forwarder.ts';
-import type { Forwarded } from '../../../src/transport/types.ts';
+import type { ForwardAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { encodeAnswer, encodeRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { Forwarder, lateAnswerTicks } from '../../../src/core/replica/forwarding/forwarder.ts';
+import type { Forwarded } from '../../../src/core/transport/types.ts';
 
 /** The way to a peer in its life `boot`. */
 class Wire {

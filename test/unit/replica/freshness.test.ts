@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Freshness, unknownAgeMs } from '../../../src/replica/serving/freshness.ts';
+import { Freshness, unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 
 it('asks at each heartbeat while somebody wants to know the age, and at every second while nobody does', async () => {
   let nowMs = 0;

@@ -1,6 +1,6 @@
 // Full disks: who leads, which writes are taken, and that a member goes on by itself once it has room.
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { CommandBody } from '../../../src/state-machine/types.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, refusalOf, started } from './cluster-helpers.ts';
 

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { encodeAnswer } from '../../../src/replica/forwarding/forward-codec.ts';
-import { Forwarder } from '../../../src/replica/forwarding/forwarder.ts';
-import { HashCheck } from '../../../src/replica/serving/hash-check.ts';
-import { StateHashes } from '../../../src/replica/serving/state-hashes.ts';
+import { encodeAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { Forwarder } from '../../../src/core/replica/forwarding/forwarder.ts';
+import { HashCheck } from '../../../src/core/replica/serving/hash-check.ts';
+import { StateHashes } from '../../../src/core/replica/serving/state-hashes.ts';
 
 const [right, wrong] = ['1111111111111111', '2222222222222222'];
 

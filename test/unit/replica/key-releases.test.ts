@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
-import { configKeyIn } from '../../../src/state-machine/config-table.ts';
-import { keySessionsIn } from '../../../src/state-machine/key-sessions.ts';
-import type { CommandBody } from '../../../src/state-machine/types.ts';
+import { encodeKeyCommand, type KeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
+import { configKeyIn } from '../../../src/core/state-machine/tables/config-table.ts';
+import { keySessionsIn } from '../../../src/core/state-machine/tables/key-sessions.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 

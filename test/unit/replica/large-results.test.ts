@@ -1,11 +1,11 @@
 import { expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { encodeAnswer, type ForwardAnswer } from '../../../src/replica/forwarding/forward-codec.ts';
-import { forwardLimits } from '../../../src/replica/forwarding/forward-limits.ts';
-import { PeerRequests, type PeerRequestsOptions } from '../../../src/replica/serving/peer-requests.ts';
-import { WriteCalls } from '../../../src/replica/serving/write-calls.ts';
-import { encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { transportDefaults } from '../../../src/transport/transport-limits.ts';
+import { encodeAnswer, type ForwardAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { forwardLimits } from '../../../src/core/replica/forwarding/forward-limits.ts';
+import { PeerRequests, type PeerRequestsOptions } from '../../../src/core/replica/serving/peer-requests.ts';
+import { WriteCalls } from '../../../src/core/replica/serving/write-calls.ts';
+import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { transportDefaults } from '../../../src/core/transport/transport-limits.ts';
 import { ConsulCluster, kv } from '../../kit/doubles/consul-cluster.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SilenceWatch } from '../../../src/replica/consensus/lateness.ts';
+import { SilenceWatch } from '../../../src/core/replica/consensus/lateness.ts';
 
 describe('SilenceWatch', () => {
   it('says nothing at the first heartbeat, then by how much each silence was too long', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { LeaseDeadlines } from '../../../src/replica/leases/lease-deadlines.ts';
+import { LeaseDeadlines } from '../../../src/core/replica/leases/lease-deadlines.ts';
 
 const tickMs = 50;
 type AnyMap = Map<unknown, unknown>;

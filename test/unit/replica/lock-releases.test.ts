@@ -1,6 +1,11 @@
 import { expect, it } from 'vitest';
-import { encodeLockCommand, lockIn, lockTableName, waitersIn } from '../../../src/state-machine/lock-table.ts';
-import type { CommandBody } from '../../../src/state-machine/types.ts';
+import {
+  encodeLockCommand,
+  lockIn,
+  lockTableName,
+  waitersIn,
+} from '../../../src/core/state-machine/tables/lock-table.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import type { RecordedMembership } from '../../../src/replica/membership/cluster-admin.ts';
+import type { RecordedMembership } from '../../../src/core/replica/membership/cluster-admin.ts';
 import { followerOf, refusalOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 

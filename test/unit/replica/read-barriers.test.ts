@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
-import type { ReadContext } from '../../../src/raft/types.ts';
-import { ReadBarriers } from '../../../src/replica/serving/read-barriers.ts';
+import type { ReadContext } from '../../../src/core/raft/types.ts';
+import { ReadBarriers } from '../../../src/core/replica/serving/read-barriers.ts';
 
 describe('ReadBarriers', () => {
   let contexts: ReadContext[];

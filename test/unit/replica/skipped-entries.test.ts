@@ -2,18 +2,18 @@
 import { describe, expect, it } from 'vitest';
 import { assert, must } from '../../../src/base/assert.ts';
 import { supportedLevels, tablesLevel } from '../../../src/base/feature-levels.ts';
-import { fields, text } from '../../../src/base/record-shape.ts';
-import type { ReplicaEvent } from '../../../src/replica/events.ts';
+import { fields, text } from '../../../src/base/encoding/record-shape.ts';
+import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import {
   type EntryName,
   formatEntryName,
   SkippedEntries,
   type SkippedEntriesOptions,
   UnappliedEntryError,
-} from '../../../src/replica/serving/skipped-entries.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { Table } from '../../../src/state-machine/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/state-machine/types.ts';
+} from '../../../src/core/replica/serving/skipped-entries.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { Table } from '../../../src/core/state-machine/tables/table.ts';
+import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { started } from './cluster-helpers.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SlowDisk } from '../../../src/replica/consensus/slow-disk.ts';
+import { SlowDisk } from '../../../src/core/replica/consensus/slow-disk.ts';
 
 const behind = { leads: true, durableIndex: 4, commit: 5 };
 const level = { leads: true, durableIndex: 5, commit: 5 };

@@ -1,9 +1,9 @@
 // A backup holds everything acknowledged before it was asked for, and nothing that its member must not vouch for.
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { FullDisk } from '../../../src/replica/serving/full-disk.ts';
-import type { BackupPart } from '../../../src/replica/types.ts';
-import { type BackupHead, readBackup } from '../../../src/storage/backup-file.ts';
+import { FullDisk } from '../../../src/core/replica/serving/full-disk.ts';
+import type { BackupPart } from '../../../src/core/replica/types.ts';
+import { type BackupHead, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, refusalOf, started } from './cluster-helpers.ts';
 

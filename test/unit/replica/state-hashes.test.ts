@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StateHashes, judgeHashes } from '../../../src/replica/serving/state-hashes.ts';
+import { StateHashes, judgeHashes } from '../../../src/core/replica/serving/state-hashes.ts';
 
 describe('StateHashes', () => {
   it('keeps the newest hashes up to its capacity', () => {

@@ -1,9 +1,9 @@
 // All members would run out of memory at the same entry: the leader refuses what would add to a full registry.
 import { expect, it } from 'vitest';
-import { growthBounds } from '../../../src/replica/refusals.ts';
-import type { Registry } from '../../../src/state-machine/interfaces.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { CommandBody } from '../../../src/state-machine/types.ts';
+import { growthBounds } from '../../../src/core/replica/refusals.ts';
+import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, refusalOf, started } from './cluster-helpers.ts';
 

@@ -1,7 +1,7 @@
 // A member whose disk has lost the state, or a part of it, gets it back by itself.
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import type { MemoryStateMedium } from '../../kit/twins/memory-state-medium.ts';
 import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';

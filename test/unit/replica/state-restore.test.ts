@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { StateRestore, type StateRestoreOptions } from '../../../src/replica/serving/state-restore.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { StagedState } from '../../../src/storage/state-store.ts';
+import { StateRestore, type StateRestoreOptions } from '../../../src/core/replica/serving/state-restore.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { StagedState } from '../../../src/core/storage/state/state-store.ts';
 
 it('refuses a state that ends before the first entry that the member will be given', async () => {
   // Its own state, which differed from the majority's, had ended at 388.

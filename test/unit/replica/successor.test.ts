@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import type { ReplicaEvent } from '../../../src/replica/events.ts';
-import { watchForSuccessor } from '../../../src/replica/membership/successor.ts';
-import type { FormState } from '../../../src/transport/types.ts';
+import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
+import { watchForSuccessor } from '../../../src/core/replica/membership/successor.ts';
+import type { FormState } from '../../../src/core/transport/types.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 const electionTimeoutMs = 1_000;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { TickGate } from '../../../src/replica/consensus/tick-gate.ts';
+import { TickGate } from '../../../src/core/replica/consensus/tick-gate.ts';
 
 let clock: ManualClock;
 let gate: TickGate;

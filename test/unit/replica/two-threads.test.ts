@@ -1,9 +1,9 @@
 // What is of its own where the two sides of a member run on two threads: each may stand still alone.
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import type { ConsensusEvents } from '../../../src/replica/consensus/consensus-port.ts';
-import type { LocalConsensus } from '../../../src/replica/consensus/local-consensus.ts';
-import { replicaTimes } from '../../../src/replica/times.ts';
+import type { ConsensusEvents } from '../../../src/core/replica/consensus/consensus-port.ts';
+import type { LocalConsensus } from '../../../src/core/replica/consensus/local-consensus.ts';
+import { replicaTimes } from '../../../src/core/replica/times.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { behindThread } from '../../kit/twins/behind-thread.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import type { ForwardAnswer, ForwardRequest } from '../../../src/replica/forwarding/forward-codec.ts';
-import { entryWeightMax } from '../../../src/replica/entry-weight.ts';
-import { stopping } from '../../../src/replica/refusals.ts';
-import { toExecuteOutcome, WriteCalls, writeBounds } from '../../../src/replica/serving/write-calls.ts';
-import type { WriteOutcome } from '../../../src/replica/types.ts';
-import { decodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import type { CommandResult } from '../../../src/state-machine/types.ts';
+import type { ForwardAnswer, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { entryWeightMax } from '../../../src/core/replica/entry-weight.ts';
+import { stopping } from '../../../src/core/replica/refusals.ts';
+import { toExecuteOutcome, WriteCalls, writeBounds } from '../../../src/core/replica/serving/write-calls.ts';
+import type { WriteOutcome } from '../../../src/core/replica/types.ts';
+import { decodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import type { CommandResult } from '../../../src/core/state-machine/types.ts';
 
 const timeoutTicks = 10;
 const result: CommandResult = { kind: 'lease-granted', revision: 1, leaseId: 1, ttlMs: 1_000 };

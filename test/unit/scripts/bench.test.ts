@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { configurationOf } from '../../../scripts/bench/settings.ts';
-import { type Sample, tableOf } from '../../../scripts/bench/table.ts';
+import { configurationOf } from '../../../scripts/bench/cluster/settings.ts';
+import { type Sample, tableOf } from '../../../scripts/bench/cluster/table.ts';
 
 function samplesOf(store: string, unit: Sample['unit'], values: readonly number[]): Sample[] {
   return values.map((value) => ({ row: 'a row', store, unit, value }));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ReplicaStorage } from '../../../src/replica/storage.ts';
+import type { ReplicaStorage } from '../../../src/core/replica/storage.ts';
 import { withOwnState } from '../../../src/server/former-state.ts';
 import { emptyBase, entriesAfter, membership } from '../../kit/doubles/log-entries.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { votersOnly } from '../../../src/raft/membership.ts';
+import { votersOnly } from '../../../src/core/raft/membership.ts';
 import { openMemberStorage } from '../../../src/server/member-storage.ts';
-import type { MembershipRecord } from '../../../src/storage/entry-log.ts';
+import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
 

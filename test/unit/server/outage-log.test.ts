@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { healthOf } from '../../../src/http/health-report.ts';
-import type { ReplicaStatus } from '../../../src/replica/types.ts';
+import { healthOf } from '../../../src/frontends/http/health-report.ts';
+import type { ReplicaStatus } from '../../../src/core/replica/types.ts';
 import { OutageLog } from '../../../src/server/outage-log.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 

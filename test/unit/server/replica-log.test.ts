@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { logLineOf } from '../../../src/server/replica-log.ts';
-import { PeerRefusal } from '../../../src/transport/peer-refusal.ts';
+import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
 
 it('warns of a peer that cannot be reached, and not of one that starts or stops', () => {
   const levelOf = (reason: string): string => logLineOf({ kind: 'unreachable', peer: 'b', reason }, 100).level;

@@ -8,7 +8,7 @@ import {
   encodeAccessCommand,
   tokenNamed,
   tokensIn,
-} from '../../../src/state-machine/access-table.ts';
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 
 const rule = { verbs: ['read'], kind: 'service', name: 'default/web' } as const;

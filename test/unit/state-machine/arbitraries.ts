@@ -9,7 +9,7 @@ import type {
   RefusalProblem,
   SessionOperation,
   SessionOutcome,
-} from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/types.ts';
 
 /** Numbers of every size, the edges of varints among them. */
 export const numbers = fc.oneof(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { BatchItem, CommandBody, Lifetime } from '../../../src/state-machine/types.ts';
+import type { BatchItem, CommandBody, Lifetime } from '../../../src/core/state-machine/types.ts';
 import { Driver, nameOf, persistent, register, specBytes } from '../../kit/support/state-machine/driver.ts';
 
 const item = (id: string, rest: Partial<BatchItem> = {}): BatchItem => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
-import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
-import { type Command, stateMachineBounds } from '../../../src/state-machine/types.ts';
+import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { type Command, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 import {
   command,
   Driver,

@@ -1,10 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { decodeBatch, decodeCommand, encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
-import { decodeResult, encodeResult } from '../../../src/state-machine/result-codec.ts';
-import type { BatchItem, Command, CommandBody, CommandResult } from '../../../src/state-machine/types.ts';
+import {
+  decodeBatch,
+  decodeCommand,
+  encodeBatch,
+  encodeCommand,
+} from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { decodeResult, encodeResult } from '../../../src/core/state-machine/codecs/result-codec.ts';
+import type { BatchItem, Command, CommandBody, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { commands, numbers, results } from './arbitraries.ts';
 
 const name = { namespace: 'default', service: 'web', id: 'a' };

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { ArenaTable } from '../../../src/state-machine/arena-table.ts';
-import { Column } from '../../../src/state-machine/column.ts';
-import { LeaseIndex } from '../../../src/state-machine/lease-index.ts';
-import { LeaseMembers } from '../../../src/state-machine/lease-members.ts';
-import { SequenceList } from '../../../src/state-machine/sequence-list.ts';
-import { bytesHash, SlotCache, textHash } from '../../../src/state-machine/slot-cache.ts';
-import { SortedBlocks } from '../../../src/state-machine/sorted-blocks.ts';
+import { ArenaTable } from '../../../src/core/state-machine/collections/arena-table.ts';
+import { Column } from '../../../src/core/state-machine/collections/column.ts';
+import { LeaseIndex } from '../../../src/core/state-machine/leases/lease-index.ts';
+import { LeaseMembers } from '../../../src/core/state-machine/leases/lease-members.ts';
+import { SequenceList } from '../../../src/core/state-machine/collections/sequence-list.ts';
+import { bytesHash, SlotCache, textHash } from '../../../src/core/state-machine/collections/slot-cache.ts';
+import { SortedBlocks } from '../../../src/core/state-machine/collections/sorted-blocks.ts';
 
 const to = (sought: number) => (item: number) => item - sought;
 

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { DrainSelector } from '../../../src/state-machine/condition-codec.ts';
+import type { DrainSelector } from '../../../src/core/state-machine/codecs/condition-codec.ts';
 import {
   allDrains,
   decodeDrainResult,
   drainsOf,
   drainTableName,
   encodeDrainCommand,
-} from '../../../src/state-machine/drain-table.ts';
-import type { CommandBody, Verdict } from '../../../src/state-machine/types.ts';
-import { conditionOf, isCallable, metaOf } from '../../../src/state-machine/view-codec.ts';
+} from '../../../src/core/state-machine/tables/drain-table.ts';
+import type { CommandBody, Verdict } from '../../../src/core/state-machine/types.ts';
+import { conditionOf, isCallable, metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { Driver, nameOf, register, reload } from '../../kit/support/state-machine/driver.ts';
 
 const web = { namespace: 'default', service: 'web' } as const;

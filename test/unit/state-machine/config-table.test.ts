@@ -13,9 +13,9 @@ import {
   configVersionsIn,
   decodeConfigResult,
   encodeConfigCommand,
-} from '../../../src/state-machine/config-table.ts';
-import type { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import { stateMachineBounds } from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/tables/config-table.ts';
+import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
 
 const namespace = 'default';

@@ -1,4 +1,4 @@
-import type { BatchItem, CommandResult, Lifetime, Verdict } from '../../../src/state-machine/types.ts';
+import type { BatchItem, CommandResult, Lifetime, Verdict } from '../../../src/core/state-machine/types.ts';
 import { type DumbInstance, viewOf } from './dumb-encodings.ts';
 import type { DumbRegistry } from './dumb-registry.ts';
 

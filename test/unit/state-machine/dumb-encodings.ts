@@ -7,7 +7,7 @@ import type {
   InstanceName,
   Lifetime,
   SessionOperation,
-} from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/types.ts';
 import { allProblems } from './arbitraries.ts';
 
 // The formats once more, byte by byte and with no regard for speed.

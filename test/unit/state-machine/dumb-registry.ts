@@ -1,5 +1,5 @@
 import { must } from '../../../src/base/assert.ts';
-import { refusalTextV1 } from '../../../src/state-machine/refusal-texts-v1.ts';
+import { refusalTextV1 } from '../../../src/core/state-machine/apply/refusal-texts-v1.ts';
 import type {
   BatchItem,
   ChangeEvent,
@@ -15,7 +15,7 @@ import type {
   SessionOperation,
   SessionOutcome,
   StateMachineBounds,
-} from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/types.ts';
 import type { DumbChange, DumbInstance, DumbLease, DumbRequest, DumbSession, End } from './dumb-encodings.ts';
 import { fittingOf, judged, leaseRefused, refusedBy, specRevisionOf } from './dumb-checks.ts';
 import {

@@ -1,7 +1,11 @@
 // The formats of sessions that hold keys, as in golden.test.ts.
 import { expect, it } from 'vitest';
-import { decodeStepsResult, encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
-import { configKeyIn } from '../../../src/state-machine/config-table.ts';
+import {
+  decodeStepsResult,
+  encodeKeyCommand,
+  type KeyCommand,
+} from '../../../src/core/state-machine/tables/config-commands.ts';
+import { configKeyIn } from '../../../src/core/state-machine/tables/config-table.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 

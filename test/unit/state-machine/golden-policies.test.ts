@@ -1,8 +1,12 @@
 // The formats of policies and of the marks of routes, as in golden.test.ts.
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { encodePolicyCommand, type PolicyCommand, policyHistory } from '../../../src/state-machine/policy-table.ts';
-import { routeMarkOf } from '../../../src/state-machine/view-codec.ts';
+import {
+  encodePolicyCommand,
+  type PolicyCommand,
+  policyHistory,
+} from '../../../src/core/state-machine/tables/policy-table.ts';
+import { routeMarkOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';

@@ -3,20 +3,40 @@
 // writes the files anew.
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { type AccessCommand, encodeAccessCommand, tokensIn } from '../../../src/state-machine/access-table.ts';
+import {
+  type AccessCommand,
+  encodeAccessCommand,
+  tokensIn,
+} from '../../../src/core/state-machine/tables/access-table.ts';
 import {
   type ConfigCommand,
   type ConfigOperation,
   configVersionsIn,
   encodeConfigCommand,
-} from '../../../src/state-machine/config-table.ts';
-import { decodeBatch, decodeCommand, encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { decodeResult, encodeResult } from '../../../src/state-machine/result-codec.ts';
+} from '../../../src/core/state-machine/tables/config-table.ts';
+import {
+  decodeBatch,
+  decodeCommand,
+  encodeBatch,
+  encodeCommand,
+} from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { decodeResult, encodeResult } from '../../../src/core/state-machine/codecs/result-codec.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
-import { encodeLockCommand, type LockCommand, lockIn, waitersIn } from '../../../src/state-machine/lock-table.ts';
-import type { Command, CommandBody, CommandResult, InstanceName, Verdict } from '../../../src/state-machine/types.ts';
-import { conditionOf } from '../../../src/state-machine/view-codec.ts';
+import { encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
+import {
+  encodeLockCommand,
+  type LockCommand,
+  lockIn,
+  waitersIn,
+} from '../../../src/core/state-machine/tables/lock-table.ts';
+import type {
+  Command,
+  CommandBody,
+  CommandResult,
+  InstanceName,
+  Verdict,
+} from '../../../src/core/state-machine/types.ts';
+import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { problems } from './arbitraries.ts';
 import {

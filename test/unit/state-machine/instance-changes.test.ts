@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
-import { decodeCommand, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
-import { type InstanceChange, mayGrow } from '../../../src/state-machine/types.ts';
+import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { type InstanceChange, mayGrow } from '../../../src/core/state-machine/types.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { command, Driver, nameOf, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 

@@ -1,7 +1,11 @@
 // Keys that sessions hold, and changes of keys in steps.
 import { describe, expect, it } from 'vitest';
 import { flagsMax, semaphoreFlags } from '../../../src/base/key-flags.ts';
-import { decodeStepsResult, encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
+import {
+  decodeStepsResult,
+  encodeKeyCommand,
+  type KeyCommand,
+} from '../../../src/core/state-machine/tables/config-commands.ts';
 import {
   type ConfigKey,
   configKeyIn,
@@ -9,10 +13,10 @@ import {
   type ConfigOperation,
   configVersionsIn,
   encodeConfigCommand,
-} from '../../../src/state-machine/config-table.ts';
-import { keySessionIn, leaseMsOf, sizeOfKeys } from '../../../src/state-machine/key-sessions.ts';
-import { type KeyStep, stepBounds, type StepsResult } from '../../../src/state-machine/key-steps.ts';
-import { movedBytesMax } from '../../../src/replica/entry-weight.ts';
+} from '../../../src/core/state-machine/tables/config-table.ts';
+import { keySessionIn, leaseMsOf, sizeOfKeys } from '../../../src/core/state-machine/tables/key-sessions.ts';
+import { type KeyStep, stepBounds, type StepsResult } from '../../../src/core/state-machine/tables/key-steps.ts';
+import { movedBytesMax } from '../../../src/core/replica/entry-weight.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 

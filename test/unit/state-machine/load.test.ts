@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { Driver, nameOf, register, reload, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 
 /** A state with every sort of record, and what a store would hold of it. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { WireError, WireReader } from '../../../src/base/wire-reader.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { historyKey, historyPlaceAt, KeyParser, parseKey } from '../../../src/state-machine/keys.ts';
-import { LoadedNames, skipInstanceId, skipText } from '../../../src/state-machine/loaded-names.ts';
-import { isInstanceId, isInstanceIdCode } from '../../../src/state-machine/names.ts';
+import { WireError, WireReader } from '../../../src/base/encoding/wire-reader.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { historyKey, historyPlaceAt, KeyParser, parseKey } from '../../../src/core/state-machine/keys.ts';
+import { LoadedNames, skipInstanceId, skipText } from '../../../src/core/state-machine/persistence/loaded-names.ts';
+import { isInstanceId, isInstanceIdCode } from '../../../src/core/state-machine/names.ts';
 
 function sized(...texts: readonly string[]): Uint8Array {
   return texts.reduce((writer, text) => writer.sizedString(text), new WireWriter()).finish();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { LoadedView } from '../../../src/state-machine/loaded-view.ts';
-import { checkedMetaOf, type InstanceMeta, writeView } from '../../../src/state-machine/view-codec.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { LoadedView } from '../../../src/core/state-machine/persistence/loaded-view.ts';
+import { checkedMetaOf, type InstanceMeta, writeView } from '../../../src/core/state-machine/codecs/view-codec.ts';
 
 const small: InstanceMeta = {
   incarnation: 3,

@@ -11,7 +11,7 @@ import {
   lockTableName,
   shareIn,
   waitersIn,
-} from '../../../src/state-machine/lock-table.ts';
+} from '../../../src/core/state-machine/tables/lock-table.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
-import { DirtySet } from '../../../src/state-machine/dirty-set.ts';
+import { DirtySet } from '../../../src/core/state-machine/persistence/dirty-set.ts';
 import {
   historyKey,
   instanceKey,
@@ -14,13 +14,13 @@ import {
   requestKey,
   serviceKey,
   sessionKey,
-} from '../../../src/state-machine/keys.ts';
-import { RecordQueue } from '../../../src/state-machine/record-queue.ts';
-import { ServiceArena } from '../../../src/state-machine/service-arena.ts';
-import { SortedStrings } from '../../../src/state-machine/sorted-strings.ts';
-import { StateHash } from '../../../src/state-machine/state-hash.ts';
-import { checkedMetaOf, metaOf, specOf, writeView } from '../../../src/state-machine/view-codec.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+} from '../../../src/core/state-machine/keys.ts';
+import { RecordQueue } from '../../../src/core/state-machine/collections/record-queue.ts';
+import { ServiceArena } from '../../../src/core/state-machine/collections/service-arena.ts';
+import { SortedStrings } from '../../../src/core/state-machine/collections/sorted-strings.ts';
+import { StateHash } from '../../../src/core/state-machine/persistence/state-hash.ts';
+import { checkedMetaOf, metaOf, specOf, writeView } from '../../../src/core/state-machine/codecs/view-codec.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { names } from './arbitraries.ts';
 
 const filledWith = (length: number, value: number): Uint8Array => new Uint8Array(length).fill(value);

@@ -1,9 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
-import { historyKey } from '../../../src/state-machine/keys.ts';
-import { entryHeadBytes, RunReader, RunWriter, runBytesMin } from '../../../src/state-machine/record-run.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import { unpackRecords } from '../../../src/storage/flat-blocks.ts';
+import { historyKey } from '../../../src/core/state-machine/keys.ts';
+import {
+  entryHeadBytes,
+  RunReader,
+  RunWriter,
+  runBytesMin,
+} from '../../../src/core/state-machine/persistence/record-run.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import { unpackRecords } from '../../../src/core/storage/state/flat-blocks.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 import { joined, reloadFlat } from '../../kit/support/state-machine/flat-load.ts';

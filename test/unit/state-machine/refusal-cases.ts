@@ -1,4 +1,4 @@
-import type { Command, CommandBody, RefusalFacts, RefusalReason } from '../../../src/state-machine/types.ts';
+import type { Command, CommandBody, RefusalFacts, RefusalReason } from '../../../src/core/state-machine/types.ts';
 import {
   command,
   Driver,

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
-import { encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import type { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { CommandBody, CommandResult, RefusalReason } from '../../../src/state-machine/types.ts';
-import { metaOf, specOf } from '../../../src/state-machine/view-codec.ts';
+import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { CommandBody, CommandResult, RefusalReason } from '../../../src/core/state-machine/types.ts';
+import { metaOf, specOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { command, Driver, nameOf, persistent, register, specBytes } from '../../kit/support/state-machine/driver.ts';
 
 const ttl = (ttlMs: number) => ({ kind: 'ttl', ttlMs }) as const;

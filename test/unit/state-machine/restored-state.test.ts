@@ -1,24 +1,24 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { accessTableName, encodeAccessCommand, tokensIn } from '../../../src/state-machine/access-table.ts';
-import { encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
+import { accessTableName, encodeAccessCommand, tokensIn } from '../../../src/core/state-machine/tables/access-table.ts';
+import { encodeKeyCommand, type KeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
 import {
   configKeyIn,
   configVersionsIn,
   encodeConfigCommand,
   heldScope,
-} from '../../../src/state-machine/config-table.ts';
-import { keySessionsIn } from '../../../src/state-machine/key-sessions.ts';
+} from '../../../src/core/state-machine/tables/config-table.ts';
+import { keySessionsIn } from '../../../src/core/state-machine/tables/key-sessions.ts';
 import {
   encodeLockCommand,
   leaseScope,
   lockIn,
   lockTableName,
   waitersIn,
-} from '../../../src/state-machine/lock-table.ts';
-import { type RestoreOrder, RestoredState } from '../../../src/state-machine/restored-state.ts';
-import type { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import { metaOf } from '../../../src/state-machine/view-codec.ts';
+} from '../../../src/core/state-machine/tables/lock-table.ts';
+import { type RestoreOrder, RestoredState } from '../../../src/core/state-machine/persistence/restored-state.ts';
+import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import { metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, nameOf, register, reload, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import type { RegistryState } from '../../../src/state-machine/registry-state.ts';
+import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type {
   CommandBody,
   CommandResult,
@@ -8,8 +8,8 @@ import type {
   SessionChange,
   SessionOperation,
   SessionOutcome,
-} from '../../../src/state-machine/types.ts';
-import { metaOf } from '../../../src/state-machine/view-codec.ts';
+} from '../../../src/core/state-machine/types.ts';
+import { metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { Driver, nameOf, register, reload, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 
 const open: CommandBody = { kind: 'open-session', ttlMs: 9_000 };

@@ -7,21 +7,33 @@ import {
   recordKinds,
   type Rule,
   verbs,
-} from '../../../src/state-machine/access-table.ts';
-import { commandBounds } from '../../../src/state-machine/command-shapes.ts';
-import type { DrainSelector } from '../../../src/state-machine/condition-codec.ts';
-import { encodeKeyCommand, type KeyCommand } from '../../../src/state-machine/config-commands.ts';
+} from '../../../src/core/state-machine/tables/access-table.ts';
+import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import type { DrainSelector } from '../../../src/core/state-machine/codecs/condition-codec.ts';
+import { encodeKeyCommand, type KeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
 import {
   type ConfigCommand,
   type ConfigOperation,
   configTableName,
   encodeConfigCommand,
-} from '../../../src/state-machine/config-table.ts';
-import { type DrainCommand, drainTableName, encodeDrainCommand } from '../../../src/state-machine/drain-table.ts';
-import type { KeyStep } from '../../../src/state-machine/key-steps.ts';
-import { encodeLockCommand, type LockCommand, lockTableName } from '../../../src/state-machine/lock-table.ts';
-import { encodePolicyCommand, type PolicyCommand, policyTableName } from '../../../src/state-machine/policy-table.ts';
-import type { CommandBody } from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/tables/config-table.ts';
+import {
+  type DrainCommand,
+  drainTableName,
+  encodeDrainCommand,
+} from '../../../src/core/state-machine/tables/drain-table.ts';
+import type { KeyStep } from '../../../src/core/state-machine/tables/key-steps.ts';
+import {
+  encodeLockCommand,
+  type LockCommand,
+  lockTableName,
+} from '../../../src/core/state-machine/tables/lock-table.ts';
+import {
+  encodePolicyCommand,
+  type PolicyCommand,
+  policyTableName,
+} from '../../../src/core/state-machine/tables/policy-table.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import type { Present } from './twin-steps.ts';
 
 /** A command of a table, or beside one; its lease and term are chosen when its turn comes. */

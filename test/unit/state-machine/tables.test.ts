@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { encoded, fields, text } from '../../../src/base/record-shape.ts';
-import { encodeBatch, encodeCommand } from '../../../src/state-machine/command-codec.ts';
-import { parseKey, tableChangeKey, tableRecordKey } from '../../../src/state-machine/keys.ts';
-import { RegistryState } from '../../../src/state-machine/registry-state.ts';
-import type { Table } from '../../../src/state-machine/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/state-machine/types.ts';
+import { encoded, fields, text } from '../../../src/base/encoding/record-shape.ts';
+import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { parseKey, tableChangeKey, tableRecordKey } from '../../../src/core/state-machine/keys.ts';
+import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import type { Table } from '../../../src/core/state-machine/tables/table.ts';
+import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 
 type Note = { scope: string; id: string; value: string };
 const note = fields<Note>({ scope: text, id: text, value: text });

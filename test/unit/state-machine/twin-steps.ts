@@ -6,7 +6,7 @@ import type {
   InstanceName,
   SessionOperation,
   Verdict,
-} from '../../../src/state-machine/types.ts';
+} from '../../../src/core/state-machine/types.ts';
 import { command, nameOf, specBytes } from '../../kit/support/state-machine/driver.ts';
 import { specRevisionOf } from './dumb-checks.ts';
 import type { DumbInstance } from './dumb-encodings.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { BlockPacker, blockBytesMin } from '../../../src/storage/flat-blocks.ts';
-import { sealValue } from '../../../src/storage/state-envelope.ts';
+import { BlockPacker, blockBytesMin } from '../../../src/core/storage/state/flat-blocks.ts';
+import { sealValue } from '../../../src/core/storage/state/state-envelope.ts';
 
 describe('a value in its envelope', () => {
   it.each([0, 1, 300, 3 * blockBytesMin])('of %i bytes is packed as the bare one is', (bytes) => {

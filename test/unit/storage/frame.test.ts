@@ -13,8 +13,8 @@ import {
   readEntries,
   readFrame,
   readPage,
-} from '../../../src/storage/frame.ts';
-import type { Entry } from '../../../src/storage/log-types.ts';
+} from '../../../src/core/storage/log/frame.ts';
+import type { Entry } from '../../../src/core/storage/log/log-types.ts';
 import { emptyBase, entriesAfter, entryAfter, shown } from '../../kit/doubles/log-entries.ts';
 
 const head = {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/base/errors.ts';
-import type { Entry } from '../../../src/storage/log-types.ts';
+import type { Entry } from '../../../src/core/storage/log/log-types.ts';
 import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { keepNothing } from '../../kit/twins/memory-disk.ts';
-import { segmentPath } from '../../../src/storage/segment.ts';
+import { segmentPath } from '../../../src/core/storage/log/segment.ts';
 import { baseOf, emptyBase, entriesAfter, entryAfter, pick, shown } from '../../kit/doubles/log-entries.ts';
 import { damageOf, newLogDisk, openLog, pageBytes } from '../../kit/doubles/log-fixture.ts';
 import { effort } from '../../kit/project/effort.ts';

@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { finishNewDirectory, newDirectory, takeNewDirectory } from '../../../src/storage/new-directory.ts';
+import {
+  finishNewDirectory,
+  newDirectory,
+  takeNewDirectory,
+} from '../../../src/core/storage/directory/new-directory.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import type { LogDestination } from '../../../src/telemetry/log-destination.ts';
-import type { LogOptions } from '../../../src/telemetry/logger.ts';
-import { openLog } from '../../../src/telemetry/logger.ts';
-import { RateGate } from '../../../src/telemetry/rate-gate.ts';
+import type { LogDestination } from '../../../src/daemon/telemetry/log-destination.ts';
+import type { LogOptions } from '../../../src/daemon/telemetry/logger.ts';
+import { openLog } from '../../../src/daemon/telemetry/logger.ts';
+import { RateGate } from '../../../src/server/telemetry/rate-gate.ts';
 
 class Lines implements LogDestination {
   readonly lines: string[] = [];

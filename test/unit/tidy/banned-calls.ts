@@ -1,6 +1,6 @@
 import { must } from '../../../src/base/assert.ts';
-import type { Floors } from './floors.ts';
-import { isBelowTheEdge } from './floors.ts';
+import type { Layers } from './layers.ts';
+import { isSimulated } from './layers.ts';
 import { importsOf, sourceFolder } from '../../kit/project/project.ts';
 import type { SourceFile } from '../../kit/project/source-text.ts';
 import { lineOf } from '../../kit/project/source-text.ts';
@@ -21,8 +21,8 @@ const everywhere: readonly Ban[] = [
   { pattern: /\bexport\s+\*/g, instead: 'export names where they are defined; no barrel files' },
 ];
 
-/** Floors 0 to 4 and `client`, save src/base/system-*.ts. */
-const belowTheEdge: readonly Ban[] = [
+/** Layers 0 to 4 and `client`, save src/base/system-*.ts. */
+const simulated: readonly Ban[] = [
   { pattern: /\bDate\s*\.\s*now\b/g, instead: `${clock}: wallMs()` },
   { pattern: /\bnew\s+Date\s*(?:\(\s*\)|(?!\s*\())/g, instead: `${clock}: wallMs()` },
   { pattern: /(?<!\bnew\s+)\bDate\s*\(/g, instead: `${clock}: wallMs()` },
@@ -59,46 +59,46 @@ const outsideTheRoot: readonly Ban[] = [{ pattern: /\bprocess\s*\.\s*(?:env|argv
 
 const pureImports: readonly ImportBan[] = [{ specifier: /^(?!\.)/, instead: 'import from src/base only' }];
 
-const belowTheEdgeImports: readonly ImportBan[] = [
+const simulatedImports: readonly ImportBan[] = [
   { specifier: /^(?:node:)?(?:timers|perf_hooks)(?:\/|$)/, instead: clock },
   { specifier: /^(?:node:)?process$/, instead: 'go through src/base/system-*.ts' },
 ];
 
 const frontImports: readonly ImportBan[] = [
-  { specifier: /^(?:node:)?https?2?$/, instead: 'HTTP belongs to src/http' },
-  { specifier: /^@grpc\//, instead: 'gRPC belongs to src/grpc, src/transport and src/client' },
+  { specifier: /^(?:node:)?https?2?$/, instead: 'HTTP belongs to src/frontends/http' },
+  { specifier: /^@grpc\//, instead: 'gRPC belongs to src/frontends/grpc, src/core/transport and src/client' },
 ];
 
-const grpcFolders: ReadonlySet<string> = new Set(['transport', 'client']);
+const grpcFolders: ReadonlySet<string> = new Set(['core/transport', 'client']);
 
 /** Complaints about calls and imports that a file of its folder must not contain, each with what to write instead. */
-export function bannedCalls(files: readonly SourceFile[], floors: Floors): string[] {
+export function bannedCalls(files: readonly SourceFile[], layers: Layers): string[] {
   return files.flatMap((file) => [
-    ...bansFor(file.path, floors).flatMap((ban) => breaches(file, ban)),
-    ...importBreaches(file, importBansFor(file.path, floors)),
+    ...bansFor(file.path, layers).flatMap((ban) => violations(file, ban)),
+    ...importViolations(file, importBansFor(file.path, layers)),
   ]);
 }
 
-function bansFor(path: string, floors: Floors): Ban[] {
+function bansFor(path: string, layers: Layers): Ban[] {
   const folder = sourceFolder(path);
   // Tests and scripts may print and wait for real time; what they may not write is the same as everywhere.
   if (folder === undefined) return everywhere.filter(({ pattern }) => !pattern.source.includes('console'));
   const bans = [...everywhere];
   if (isSystemAccess(path)) return bans;
-  if (isBelowTheEdge(floors, folder)) bans.push(...belowTheEdge);
-  if (folder === 'raft') bans.push(...pure, littleMath);
-  if (folder === 'state-machine') bans.push(...pure, noMath);
-  if (!['server', 'cli'].includes(folder) && !isBelowTheEdge(floors, folder)) bans.push(...outsideTheRoot);
+  if (isSimulated(layers, folder)) bans.push(...simulated);
+  if (folder === 'core/raft') bans.push(...pure, littleMath);
+  if (folder === 'core/state-machine') bans.push(...pure, noMath);
+  if (!['server', 'cli'].includes(folder) && !isSimulated(layers, folder)) bans.push(...outsideTheRoot);
   return bans;
 }
 
-function importBansFor(path: string, floors: Floors): ImportBan[] {
+function importBansFor(path: string, layers: Layers): ImportBan[] {
   const folder = sourceFolder(path);
   if (folder === undefined || isSystemAccess(path)) return [];
   const bans: ImportBan[] = [];
-  if (folder === 'raft' || folder === 'state-machine') bans.push(...pureImports);
-  if (isBelowTheEdge(floors, folder)) bans.push(...belowTheEdgeImports);
-  if (isBelowTheEdge(floors, folder) && !grpcFolders.has(folder)) bans.push(...frontImports);
+  if (folder === 'core/raft' || folder === 'core/state-machine') bans.push(...pureImports);
+  if (isSimulated(layers, folder)) bans.push(...simulatedImports);
+  if (isSimulated(layers, folder) && !grpcFolders.has(folder)) bans.push(...frontImports);
   return bans;
 }
 
@@ -106,14 +106,14 @@ function isSystemAccess(path: string): boolean {
   return /^src\/base\/system-[\w-]+\.ts$/.test(path);
 }
 
-function breaches(file: SourceFile, { pattern, instead }: Ban): string[] {
+function violations(file: SourceFile, { pattern, instead }: Ban): string[] {
   return [...file.code.matchAll(pattern)].map((match) => {
     const found = must(match[0], 'match').trim();
     return `${file.path}:${lineOf(file.text, match.index)}: "${found}" is banned here; ${instead}`;
   });
 }
 
-function importBreaches(file: SourceFile, bans: readonly ImportBan[]): string[] {
+function importViolations(file: SourceFile, bans: readonly ImportBan[]): string[] {
   return importsOf(file).flatMap(({ specifier, line }) =>
     bans
       .filter((ban) => ban.specifier.test(specifier))

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { bannedCalls } from './banned-calls.ts';
 import { dependencyFaults } from './dependencies.ts';
-import { floorBreaches, readFloors } from './floors.ts';
+import { layerViolations, readLayers } from './layers.ts';
 import { readSources, readText, repositoryPaths } from '../../kit/project/project.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
 
@@ -17,19 +17,19 @@ describe('the repository is tidy', () => {
   const sources = readSources();
   const architecture = readText('docs/ARCHITECTURE.md');
   const reasons = readText('docs/architecture/dependencies.md');
-  const floors = readFloors(architecture);
+  const layers = readLayers(architecture);
 
   it('reads the sources', () => {
     expect(sources.map((file) => file.path)).toContain('src/base/assert.ts');
   });
 
-  it('imports lower floors only', () => {
-    expect(floorBreaches(sources, floors)).toEqual([]);
-    expect(floorBreaches(sources, readFloors(architecture, 'test/kit'))).toEqual([]);
+  it('imports lower layers only', () => {
+    expect(layerViolations(sources, layers)).toEqual([]);
+    expect(layerViolations(sources, readLayers(architecture, 'test/kit'))).toEqual([]);
   });
 
   it('leaves clock, randomness, process and console to those who own them', () => {
-    expect(bannedCalls(sources, floors)).toEqual([]);
+    expect(bannedCalls(sources, layers)).toEqual([]);
   });
 
   it('holds no leftovers and no paths or hosts of one machine', () => {

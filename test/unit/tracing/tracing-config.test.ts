@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { tracingSchema } from '../../../src/server/tracing-config.ts';
+import { tracingSchema } from '../../../src/daemon/config/tracing-config.ts';
 
 it.each([
   ['http://127.0.0.1:4318', 'http://127.0.0.1:4318/v1/traces'],

@@ -1,6 +1,6 @@
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import type { PeerIdentity } from '../../../src/transport/peer-codec.ts';
-import type { LocalIdentity } from '../../../src/transport/types.ts';
+import type { PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
+import type { LocalIdentity } from '../../../src/core/transport/types.ts';
 
 /** Member a, at whose gate the others call. */
 export const local: LocalIdentity = {

@@ -1,15 +1,15 @@
 // What members say to each other, as feature level 1 writes it. Members of two versions talk during an upgrade: a field
 // may be added where older ones pass over it, nothing else may change without a level. `REWRITE=1` writes it anew.
 import { describe, expect, it } from 'vitest';
-import type { Message } from '../../../src/raft/types.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import {
   decodeAnswer,
   decodeRequest,
   encodeAnswer,
   encodeRequest,
-} from '../../../src/replica/forwarding/forward-codec.ts';
-import type { ForwardAnswer, ForwardRequest } from '../../../src/replica/forwarding/forward-codec.ts';
-import { decodeOrder, encodeOrder, type HandedOrder } from '../../../src/replica/membership/order-codec.ts';
+} from '../../../src/core/replica/forwarding/forward-codec.ts';
+import type { ForwardAnswer, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { decodeOrder, encodeOrder, type HandedOrder } from '../../../src/core/replica/membership/order-codec.ts';
 import {
   decodeBatchIdentity,
   decodeBatchItems,
@@ -20,8 +20,8 @@ import {
   encodeItems,
   encodeSnapshotHead,
   type PeerIdentity,
-} from '../../../src/transport/peer-codec.ts';
-import type { FormState } from '../../../src/transport/types.ts';
+} from '../../../src/core/transport/peer-codec.ts';
+import type { FormState } from '../../../src/core/transport/types.ts';
 import { golden } from '../../kit/project/golden.ts';
 
 const hash = '0123456789abcdef';

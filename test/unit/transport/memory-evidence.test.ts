@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import type { Packet } from '../../kit/twins/memory-network.ts';
-import { StreamEnds } from '../../../src/transport/peer.ts';
-import type { ProbeResult } from '../../../src/transport/types.ts';
+import { StreamEnds } from '../../../src/core/transport/peer.ts';
+import type { ProbeResult } from '../../../src/core/transport/types.ts';
 import { Bench, settle } from '../../kit/support/transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../../kit/support/transport/member.ts';
 import { type MemoryTwin, memoryTwin } from '../../kit/support/transport/twins.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { WireError } from '../../../src/base/wire-reader.ts';
+import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import {
   decodeBatchIdentity,
@@ -18,9 +18,9 @@ import {
   encodeSnapshotBody,
   encodeSnapshotHead,
   type PeerIdentity,
-} from '../../../src/transport/peer-codec.ts';
-import type { Forwarded } from '../../../src/transport/types.ts';
-import type { Message } from '../../../src/raft/types.ts';
+} from '../../../src/core/transport/peer-codec.ts';
+import type { Forwarded } from '../../../src/core/transport/types.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import { forwardedCalls, formStates, identities, messages } from '../../kit/support/transport/messages.ts';
 
 const batches = fc.record({

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { WireError } from '../../../src/base/wire-reader.ts';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
+import { WireError } from '../../../src/base/encoding/wire-reader.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import {
   addressLengthMax,
   batchItemsMax,
   formMembersMax,
   idLengthMax,
-} from '../../../src/transport/transport-limits.ts';
+} from '../../../src/core/transport/transport-limits.ts';
 import {
   BatchIdentities,
   decodeBatchIdentity,
@@ -21,9 +21,9 @@ import {
   encodeItems,
   encodeSnapshotHead,
   type PeerIdentity,
-} from '../../../src/transport/peer-codec.ts';
-import { noMembership } from '../../../src/raft/membership.ts';
-import type { Message } from '../../../src/raft/types.ts';
+} from '../../../src/core/transport/peer-codec.ts';
+import { noMembership } from '../../../src/core/raft/membership.ts';
+import type { Message } from '../../../src/core/raft/types.ts';
 import { envelope, heartbeat } from '../../kit/support/transport/messages.ts';
 
 const identity: PeerIdentity = {

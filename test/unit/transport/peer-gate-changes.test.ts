@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { decodeIdentity, type PeerIdentity } from '../../../src/transport/peer-codec.ts';
+import { decodeIdentity, type PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import { b, fromB, local } from './gate-identities.ts';
-import { PeerGate } from '../../../src/transport/peer-gate.ts';
-import type { PeerRefusal } from '../../../src/transport/peer-refusal.ts';
+import { PeerGate } from '../../../src/core/transport/peer-gate.ts';
+import type { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
 
 function refusalOf(gate: PeerGate, identity: PeerIdentity): PeerRefusal {
   const verdict = gate.check(identity, 'open');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import type { PeerIdentity } from '../../../src/transport/peer-codec.ts';
-import { type StreamStage, PeerGate } from '../../../src/transport/peer-gate.ts';
+import type { PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
+import { type StreamStage, PeerGate } from '../../../src/core/transport/peer-gate.ts';
 import { b, fromB, local } from './gate-identities.ts';
 
 const peers = [b, { memberId: 'n', address: 'h:3', directoryId: '' }];

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { type LinkOwner, PeerLink } from '../../../src/transport/peer-link.ts';
-import type { PeerWire } from '../../../src/transport/peer-wire.ts';
-import { transportDefaults as limits } from '../../../src/transport/transport-limits.ts';
+import { type LinkOwner, PeerLink } from '../../../src/core/transport/peer-link.ts';
+import type { PeerWire } from '../../../src/core/transport/peer-wire.ts';
+import { transportDefaults as limits } from '../../../src/core/transport/transport-limits.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 it('a link drops a message above the size limit, and sends one at the limit', () => {

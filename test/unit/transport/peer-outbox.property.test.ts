@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PeerOutbox } from '../../../src/transport/peer-outbox.ts';
-import type { Encoded } from '../../../src/transport/raft-message-codec.ts';
+import { PeerOutbox } from '../../../src/core/transport/peer-outbox.ts';
+import type { Encoded } from '../../../src/core/transport/raft-message-codec.ts';
 
 function item(bytes: number, mark: number): Encoded {
   return { parts: [new Uint8Array(bytes).fill(mark)], bytes };

@@ -1,6 +1,6 @@
 import type { LookupAddress } from 'node:dns';
 import { expect, it } from 'vitest';
-import { SharedLookups } from '../../../src/transport/shared-lookups.ts';
+import { SharedLookups } from '../../../src/core/transport/shared-lookups.ts';
 
 type Answer = (error: NodeJS.ErrnoException | null, found: LookupAddress[]) => void;
 

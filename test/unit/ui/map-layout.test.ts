@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { boxHeight, boxWidth, layOut } from '../../../ui/map-layout.ts';
+import { boxHeight, boxWidth, layOut } from '../../../src/ui/map-layout.ts';
 
 /** 'ab' is an arrow from a to b. */
 function laidOut(...pairs: readonly string[]) {

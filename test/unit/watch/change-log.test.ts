@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
-import type { LogUser } from '../../../src/watch/change-log.ts';
-import { ChangeLog } from '../../../src/watch/change-log.ts';
-import { ChangesReader } from '../../../src/watch/instance-readers.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import type { LogUser } from '../../../src/core/watch/change-log.ts';
+import { ChangeLog } from '../../../src/core/watch/change-log.ts';
+import { ChangesReader } from '../../../src/core/watch/instance-readers.ts';
 
 function userAt(neededFrom: number): { log: ChangeLog | undefined; neededFrom: number } {
   return { log: undefined, neededFrom };

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import { type RemoteWatchParts, RemoteWatches } from '../../../src/api/remote-watches.ts';
-import type { WatchCreateRequest } from '../../../src/api/types.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
-import { WatchHub } from '../../../src/watch/watch-hub.ts';
+import { type RemoteWatchParts, RemoteWatches } from '../../../src/registry/api/registry/remote-watches.ts';
+import type { WatchCreateRequest } from '../../../src/registry/api/types.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { TestSink } from './follower.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { WireWriter } from '../../../src/base/wire-writer.ts';
-import { compileFilter } from '../../../src/filter/compile-filter.ts';
-import type { ViewMatcher } from '../../../src/filter/types.ts';
-import { ScopeMap } from '../../../src/watch/scope.ts';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { compileFilter } from '../../../src/core/filter/compile-filter.ts';
+import type { ViewMatcher } from '../../../src/core/filter/types.ts';
+import { ScopeMap } from '../../../src/core/watch/scope.ts';
 import { TestSink } from './follower.ts';
 import { anyInstance } from '../filter/any-instance.ts';
 import { eventsOf, Harness, transcript } from './hub-harness.ts';

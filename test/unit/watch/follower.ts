@@ -1,5 +1,5 @@
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { WatchSink } from '../../../src/watch/types.ts';
+import type { WatchSink } from '../../../src/core/watch/types.ts';
 
 type Response = rollcall.v1.WatchResponse;
 

@@ -1,10 +1,10 @@
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { matchAll } from '../../../src/filter/compile-filter.ts';
-import type { WatchBounds } from '../../../src/watch/watch-bounds.ts';
-import type { WatchSpec, WatchStream } from '../../../src/watch/types.ts';
-import { WatchHub } from '../../../src/watch/watch-hub.ts';
+import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import type { WatchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
+import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import type { TestSink } from './follower.ts';
 import { kinds } from './follower.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';

@@ -1,10 +1,10 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { InstanceFilter } from '../../../src/filter/types.ts';
-import type { Registry } from '../../../src/state-machine/interfaces.ts';
-import type { ChangeEvent } from '../../../src/state-machine/types.ts';
-import type { WatchSpec } from '../../../src/watch/types.ts';
+import type { InstanceFilter } from '../../../src/core/filter/types.ts';
+import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
+import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
+import type { WatchSpec } from '../../../src/core/watch/types.ts';
 import type { ChangeModel, InstanceView } from '../../kit/doubles/change-model.ts';
 import { decoded, isMatched, keyOf } from '../../kit/doubles/change-model.ts';
 import { kinds } from './follower.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { WatchBounds } from '../../../src/watch/watch-bounds.ts';
-import { watchBounds } from '../../../src/watch/watch-bounds.ts';
-import type { WatchSpec, WatchStream } from '../../../src/watch/types.ts';
+import type { WatchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import { watchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
 import { TestSink } from './follower.ts';
 import { eventsOf, Harness, transcript } from './hub-harness.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';

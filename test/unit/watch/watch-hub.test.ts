@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { watchBounds } from '../../../src/watch/watch-bounds.ts';
-import type { WatchStream } from '../../../src/watch/types.ts';
+import { watchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchStream } from '../../../src/core/watch/types.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
 import { TestSink } from './follower.ts';
 import { Harness, reasonOf, transcript } from './hub-harness.ts';

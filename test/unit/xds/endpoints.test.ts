@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { Candidate } from '../../../src/api/candidate.ts';
-import { callableSet } from '../../../src/base/choose-instances.ts';
-import { assignmentOf, usableInstances } from '../../../src/xds/endpoints.ts';
-import { clusterOfName } from '../../../src/xds/names.ts';
+import type { Candidate } from '../../../src/registry/api/traffic/candidate.ts';
+import { callableSet } from '../../../src/base/instances/choose-instances.ts';
+import { assignmentOf, usableInstances } from '../../../src/frontends/xds/endpoints.ts';
+import { clusterOfName } from '../../../src/frontends/xds/names.ts';
 import { envoyType, type XdsResource } from '../../kit/doubles/xds-client.ts';
 
 /** Each locality as `priority: ports = percent`, and who was left out. */

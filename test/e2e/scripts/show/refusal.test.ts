@@ -5,9 +5,9 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type Home, homeAt } from '../../../../scripts/show/home.ts';
-import { refusal } from '../../../../scripts/show/refusal.ts';
-import { isAlive, readRunRecord, removeRunRecord, writeRunRecord } from '../../../../scripts/show/run-record.ts';
+import { type Home, homeAt } from '../../../../scripts/demo/home.ts';
+import { refusal } from '../../../../scripts/demo/refusal.ts';
+import { isAlive, readRunRecord, removeRunRecord, writeRunRecord } from '../../../../scripts/demo/run-record.ts';
 
 let directory: string;
 let home: Home;

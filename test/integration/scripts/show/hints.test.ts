@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { commandsToTry } from '../../../../scripts/show/hints.ts';
-import { defaultHome, type Home, homeAt } from '../../../../scripts/show/home.ts';
-import { Stage } from '../../../../scripts/show/stage.ts';
+import { commandsToTry } from '../../../../scripts/demo/hints.ts';
+import { defaultHome, type Home, homeAt } from '../../../../scripts/demo/home.ts';
+import { Stage } from '../../../../scripts/demo/stage.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-hints-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

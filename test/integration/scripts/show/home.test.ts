@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { defaultHome, homeAt, rotateLogs } from '../../../../scripts/show/home.ts';
+import { defaultHome, homeAt, rotateLogs } from '../../../../scripts/demo/home.ts';
 import { loadConfig } from '../../../../src/server/config.ts';
 
 let directory: string;

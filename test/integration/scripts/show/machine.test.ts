@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { FleetProcess } from '../../../../scripts/show/fleet-process.ts';
-import { busyText, nextText } from '../../../../scripts/show/machine.ts';
+import { FleetProcess } from '../../../../scripts/demo/fleet-process.ts';
+import { busyText, nextText } from '../../../../scripts/demo/machine.ts';
 import { FakeMember, until, v1 } from '../../../kit/doubles/fake-member.ts';
 
 it('says that the machine is busy where many threads wait for a core, and what to do', () => {

@@ -3,7 +3,7 @@ import { type ContainerRuntimeClient, GenericContainer, getContainerRuntimeClien
 import type { ContainerImages } from './containers.ts';
 
 const root = join(import.meta.dirname, '../../../..');
-/** What scripts/base-image.sh makes. */
+/** What scripts/test/base-image.sh makes. */
 const localBase = 'rollcall-base:local';
 const localBuildBase = 'rollcall-build-base:local';
 
@@ -68,7 +68,8 @@ async function build(
   try {
     await GenericContainer.fromDockerfile(context).withBuildArgs(named).build(image, { deleteOnExit: false });
   } catch (cause) {
-    const hint = 'where no image can be pulled, run scripts/base-image.sh first; DEBUG=testcontainers:build shows more';
+    const hint =
+      'where no image can be pulled, run scripts/test/base-image.sh first; DEBUG=testcontainers:build shows more';
     throw new Error(`${image} could not be built from ${context}: ${hint}`, { cause });
   }
 }

@@ -1,8 +1,8 @@
 import { SystemClock } from '../../../../src/base/system-clock.ts';
-import { forState } from '../../../../src/replica/serving/apply-loop.ts';
-import { RegistryState } from '../../../../src/state-machine/registry-state.ts';
-import { NodeDisk } from '../../../../src/storage/node-disk.ts';
-import { SegmentedLog } from '../../../../src/storage/segmented-log.ts';
+import { forState } from '../../../../src/core/replica/serving/apply-loop.ts';
+import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
+import { NodeDisk } from '../../../../src/core/storage/disk/node-disk.ts';
+import { SegmentedLog } from '../../../../src/core/storage/log/segmented-log.ts';
 import type { Applied } from '../../simulator/checkers/ledger.ts';
 
 /**

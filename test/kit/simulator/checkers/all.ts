@@ -1,4 +1,4 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import type { Observer, RunView } from '../types.ts';
 import { Acknowledged } from './acknowledged.ts';
 import { Callable } from './callable.ts';

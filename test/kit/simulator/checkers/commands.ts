@@ -1,5 +1,5 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
-import { WireReader } from '../../../../src/base/wire-reader.ts';
+import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { KeyText, SettingsChange } from '../types.ts';
 import { type LoggedLock, readLock, readSettings } from './table-commands.ts';
 
@@ -71,7 +71,7 @@ export interface LoggedCommand {
 }
 
 /**
- * The commands of one entry, by a second reading of the layout in src/state-machine/command-codec.ts that shares no
+ * The commands of one entry, by a second reading of the layout in src/core/state-machine/codecs/command-codec.ts that shares no
  * code with it. Throws WireError or InvariantError where the bytes are something else.
  */
 export function readCommands(data: Uint8Array): LoggedCommand[] {

@@ -1,4 +1,4 @@
-import { WireReader } from '../../../../src/base/wire-reader.ts';
+import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 
 const levelTag = 241;
 

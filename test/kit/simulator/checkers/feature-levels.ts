@@ -1,4 +1,4 @@
-import type { Entry, MemberId } from '../../../../src/raft/types.ts';
+import type { Entry, MemberId } from '../../../../src/core/raft/types.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import { isLevelEntry, readLevelEntry } from './feature-level-entry.ts';
 import { isMembershipEntry } from './membership-entry.ts';

@@ -1,4 +1,4 @@
-import type { Entry } from '../../../../src/raft/types.ts';
+import type { Entry } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../types.ts';
 import {
   isJointState,

@@ -1,4 +1,4 @@
-import type { MemberId } from '../../../../src/raft/types.ts';
+import type { MemberId } from '../../../../src/core/raft/types.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Ledger, LedgerLease } from './ledger.ts';
 

@@ -1,5 +1,5 @@
 import { must } from '../../../../src/base/assert.ts';
-import type { ChangeEvent, CommandResult, RemovalCause } from '../../../../src/state-machine/types.ts';
+import type { ChangeEvent, CommandResult, RemovalCause } from '../../../../src/core/state-machine/types.ts';
 import type { KeyText, Scope, SimEvent } from '../types.ts';
 import { type LoggedCommand, type LoggedDrain, readCommands } from './commands.ts';
 import { hasTag, type LedgerInstance, readView, shown } from './views.ts';

@@ -1,4 +1,4 @@
-import type { AppendRequest, MemberId, Message, SnapshotMessage } from '../../../../src/raft/types.ts';
+import type { AppendRequest, MemberId, Message, SnapshotMessage } from '../../../../src/core/raft/types.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { KnownMembership, KnownMemberships } from './known-memberships.ts';
 import {

@@ -1,4 +1,4 @@
-import type { Entry, MemberId } from '../../../../src/raft/types.ts';
+import type { Entry, MemberId } from '../../../../src/core/raft/types.ts';
 
 interface Committed {
   readonly entry: Entry;

@@ -1,4 +1,4 @@
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import type { KnownMemberships } from './known-memberships.ts';
 import { decides, membershipText } from './membership-entry.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';

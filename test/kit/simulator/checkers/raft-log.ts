@@ -1,4 +1,4 @@
-import type { AppendRequest, Entry, MemberId, Message } from '../../../../src/raft/types.ts';
+import type { AppendRequest, Entry, MemberId, Message } from '../../../../src/core/raft/types.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { CommittedEntries } from './raft-commit.ts';
 

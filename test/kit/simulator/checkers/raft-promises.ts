@@ -1,4 +1,4 @@
-import type { AppendReply, MemberId, Message } from '../../../../src/raft/types.ts';
+import type { AppendReply, MemberId, Message } from '../../../../src/core/raft/types.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { CommittedEntries } from './raft-commit.ts';
 import type { RaftLogs } from './raft-log.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { must } from '../../../../src/base/assert.ts';
-import type { CommandResult, StateMachineBounds } from '../../../../src/state-machine/types.ts';
+import type { CommandResult, StateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import type { Action, Observer, Operation, Outcome, RunView, SettingsChange, SimEvent } from '../types.ts';
 import type { Horizon } from './horizon.ts';
 import type { Ledger } from './ledger.ts';

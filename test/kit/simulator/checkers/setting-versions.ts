@@ -1,4 +1,4 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 import type { SettingsResult } from './table-commands.ts';
 

@@ -1,4 +1,4 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import type { Observer, Operation, RunView, SettingsStep, SimEvent } from '../types.ts';
 import { forgetsSettings } from './setting-versions.ts';
 

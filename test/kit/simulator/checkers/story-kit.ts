@@ -1,10 +1,10 @@
 import { expect } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
-import { WireWriter } from '../../../../src/base/wire-writer.ts';
-import type { Entry, Message } from '../../../../src/raft/types.ts';
-import { RegistryState } from '../../../../src/state-machine/registry-state.ts';
-import type { CommandBody, InstanceName, Lifetime } from '../../../../src/state-machine/types.ts';
-import { stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { WireWriter } from '../../../../src/base/encoding/wire-writer.ts';
+import type { Entry, Message } from '../../../../src/core/raft/types.ts';
+import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
+import type { CommandBody, InstanceName, Lifetime } from '../../../../src/core/state-machine/types.ts';
+import { stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import { entryOf } from '../../doubles/change-model.ts';
 import type { Action, Observer, Operation, Outcome, RunView, SeenInstance, SimEvent, WatchStep } from '../types.ts';
 import { allCheckers, type CheckerOptions } from './all.ts';

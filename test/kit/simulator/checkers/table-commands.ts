@@ -1,8 +1,8 @@
 import { must } from '../../../../src/base/assert.ts';
-import { WireReader } from '../../../../src/base/wire-reader.ts';
+import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 
-// A second reading of what src/state-machine/config-table.ts and lock-table.ts write, that shares no code with them.
+// A second reading of what src/core/state-machine/tables/config-table.ts and lock-table.ts write, that shares no code with them.
 
 const operationKinds = ['put', 'delete', 'restore'] as const;
 const lockKinds = ['lock', 'unlock', 'release'] as const;

@@ -1,6 +1,6 @@
-import { encodeBatch, encodeCommand } from '../../../../src/state-machine/command-codec.ts';
-import { RegistryState } from '../../../../src/state-machine/registry-state.ts';
-import type { CommandBody, CommandResult } from '../../../../src/state-machine/types.ts';
+import { encodeBatch, encodeCommand } from '../../../../src/core/state-machine/codecs/command-codec.ts';
+import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
+import type { CommandBody, CommandResult } from '../../../../src/core/state-machine/types.ts';
 import type { Action, Observer, Operation, Outcome, RunView } from '../types.ts';
 import { type Applied, Ledger } from './ledger.ts';
 

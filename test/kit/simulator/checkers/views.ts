@@ -1,4 +1,4 @@
-import { WireReader } from '../../../../src/base/wire-reader.ts';
+import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { KeyText, SeenInstance } from '../types.ts';
 
 /** An instance as it stands in the committed log. `value` is NaN where its metadata has no number "v". */

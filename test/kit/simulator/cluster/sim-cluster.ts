@@ -2,7 +2,7 @@ import { must } from '../../../../src/base/assert.ts';
 import { StorageError } from '../../../../src/base/errors.ts';
 import { type LevelRange, supportedLevels } from '../../../../src/base/feature-levels.ts';
 import { type Random, SeededRandom } from '../../../../src/base/random.ts';
-import { configKeysIn, configTableName } from '../../../../src/state-machine/config-table.ts';
+import { configKeysIn, configTableName } from '../../../../src/core/state-machine/tables/config-table.ts';
 import { MemoryNetwork } from '../../twins/memory-network.ts';
 import type { KnownMemberships } from '../checkers/known-memberships.ts';
 import type { LoggedMembership } from '../checkers/membership-entry.ts';

@@ -1,9 +1,9 @@
 import type { MemoryDisk } from '../../twins/memory-disk.ts';
-import { decodeMark, markPath } from '../../../../src/storage/compaction-mark.ts';
-import { pageBytes, readFrame } from '../../../../src/storage/frame.ts';
-import { hardStateIn, hardStatePath } from '../../../../src/storage/hard-state-file.ts';
-import type { HardStateRecord } from '../../../../src/storage/hard-state.ts';
-import { segmentPath } from '../../../../src/storage/segment.ts';
+import { decodeMark, markPath } from '../../../../src/core/storage/log/compaction-mark.ts';
+import { pageBytes, readFrame } from '../../../../src/core/storage/log/frame.ts';
+import { hardStateIn, hardStatePath } from '../../../../src/core/storage/log/hard-state-file.ts';
+import type { HardStateRecord } from '../../../../src/core/storage/log/hard-state.ts';
+import { segmentPath } from '../../../../src/core/storage/log/segment.ts';
 
 /**
  * What a member would find if it lost power now and nothing un-synced survived. It goes along with the log of one life:

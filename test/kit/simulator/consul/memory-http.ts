@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { ServiceCounts } from '../../../../src/api/service-counts.ts';
-import { anonymous } from '../../../../src/auth/identity.ts';
+import { ServiceCounts } from '../../../../src/registry/api/registry/service-counts.ts';
+import { anonymous } from '../../../../src/registry/auth/identity.ts';
 import { must } from '../../../../src/base/assert.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
-import { ConsulFront } from '../../../../src/consul/consul-front.ts';
+import { ConsulFront } from '../../../../src/frontends/consul/consul-front.ts';
 import type { Life, ServedMember } from '../cluster/sim-member.ts';
 import type { Links } from '../world/links.ts';
 import type { World } from '../world/world-clock.ts';

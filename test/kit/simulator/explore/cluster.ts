@@ -1,6 +1,6 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { Host } from './host.ts';
 import type { Input, Output } from './host.ts';
 import { judge, localBreach, noGhost } from './invariants.ts';

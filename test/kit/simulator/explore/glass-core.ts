@@ -1,11 +1,11 @@
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 
 /**
- * The core as the explorer needs it: the very source of src/raft, in a copy in which private names are spelled
+ * The core as the explorer needs it: the very source of src/core/raft, in a copy in which private names are spelled
  * `_name` instead of `#name`. So a core can be copied and compared in full, a field that is added later included, and
  * src/ needs no view for debugging. That the copy behaves as the original does is not believed: paths found with it are
  * replayed on the untouched core and compared.
@@ -29,8 +29,8 @@ async function load(): Promise<Glass> {
   try {
     // Without it the files would be loaded as CommonJS.
     writeFileSync(join(directory, 'package.json'), '{"type":"module"}\n');
-    for (const folder of ['base', 'raft']) openFolder(join(sourceRoot, folder), join(directory, folder));
-    const loaded: unknown = await import(pathToFileURL(join(directory, 'raft/raft-core.ts')).href);
+    for (const folder of ['base', 'core/raft']) openFolder(join(sourceRoot, folder), join(directory, folder));
+    const loaded: unknown = await import(pathToFileURL(join(directory, 'core/raft/raft-core.ts')).href);
     return { Core: (loaded as { readonly RaftCore: typeof RaftCore }).RaftCore };
   } finally {
     rmSync(directory, { recursive: true, force: true });
@@ -38,13 +38,10 @@ async function load(): Promise<Glass> {
 }
 
 function openFolder(from: string, to: string): void {
-  mkdirSync(to);
+  mkdirSync(to, { recursive: true });
   for (const name of readdirSync(from)) {
-    if (!name.endsWith('.ts')) {
-      cpSync(join(from, name), join(to, name), { recursive: true });
-      continue;
-    }
-    writeFileSync(join(to, name), opened(readFileSync(join(from, name), 'utf8')));
+    if (!name.endsWith('.ts')) openFolder(join(from, name), join(to, name));
+    else writeFileSync(join(to, name), opened(readFileSync(join(from, name), 'utf8')));
   }
 }
 

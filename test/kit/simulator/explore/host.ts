@@ -1,9 +1,9 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
 import { supportedLevels } from '../../../../src/base/feature-levels.ts';
-import { emptyPrefixHash } from '../../../../src/base/hash.ts';
+import { emptyPrefixHash } from '../../../../src/base/encoding/hash.ts';
 import type { Random } from '../../../../src/base/random.ts';
-import type { RaftConfig, RaftInitial } from '../../../../src/raft/config.ts';
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
+import type { RaftConfig, RaftInitial } from '../../../../src/core/raft/config.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import type {
   ConfirmedRead,
   Entry,
@@ -13,10 +13,10 @@ import type {
   Message,
   Persist,
   ReadContext,
-} from '../../../../src/raft/types.ts';
-import { noMembership, votersOnly } from '../../../../src/raft/membership.ts';
-import type { Membership } from '../../../../src/raft/membership.ts';
-import type { MembershipChange } from '../../../../src/raft/membership-plan.ts';
+} from '../../../../src/core/raft/types.ts';
+import { noMembership, votersOnly } from '../../../../src/core/raft/membership.ts';
+import type { Membership } from '../../../../src/core/raft/membership.ts';
+import type { MembershipChange } from '../../../../src/core/raft/membership-plan.ts';
 import { recordOf } from '../../twins/memberships.ts';
 import { copyOf } from './glass-core.ts';
 

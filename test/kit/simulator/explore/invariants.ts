@@ -1,4 +1,4 @@
-import type { ConfirmedRead, MemberId, Message, ReadContext } from '../../../../src/raft/types.ts';
+import type { ConfirmedRead, MemberId, Message, ReadContext } from '../../../../src/core/raft/types.ts';
 import type { Output } from './host.ts';
 import { hashAt, lastOf, termAt } from './view.ts';
 import type { Run, View } from './view.ts';

@@ -1,4 +1,4 @@
-import { RaftCore } from '../../../../src/raft/raft-core.ts';
+import { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import { noBudget, readBudget } from './budget.ts';
 import type { Budget } from './budget.ts';
 import { messageKey } from './cluster.ts';

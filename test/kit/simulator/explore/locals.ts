@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { must, unreachable } from '../../../../src/base/assert.ts';
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { coreStopped, messageKey } from './cluster.ts';
 import { fingerprintOf } from './glass-core.ts';
 import type { Host, Input, Output } from './host.ts';

@@ -99,7 +99,7 @@ async function huntOne(name: string, timeMs: number): Promise<string> {
   const copy = new RepositoryCopy();
   try {
     plant(name, copy.directory);
-    const args = ['--import', 'tsx', 'scripts/explore.ts', '--hunt', '--minutes', String(timeMs / 60_000)];
+    const args = ['--import', 'tsx', 'scripts/test/explore.ts', '--hunt', '--minutes', String(timeMs / 60_000)];
     const limits = { directory: copy.directory, limitMs: timeMs + graceMs };
     const { standardOutput, standardError } = await boundedRun([process.execPath, ...args], limits);
     if (standardError !== '') process.stderr.write(standardError);

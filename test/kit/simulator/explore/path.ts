@@ -1,5 +1,5 @@
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
-import type { MemberId } from '../../../../src/raft/types.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
+import type { MemberId } from '../../../../src/core/raft/types.ts';
 import { Cluster, messageKey } from './cluster.ts';
 import type { Move, Step } from './cluster.ts';
 import { moveWord, readMove } from './path-text.ts';

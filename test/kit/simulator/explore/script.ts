@@ -1,6 +1,6 @@
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
-import type { MembershipChange } from '../../../../src/raft/membership-plan.ts';
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
+import type { MembershipChange } from '../../../../src/core/raft/membership-plan.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { Cluster } from './cluster.ts';
 import type { Move } from './cluster.ts';
 import { changeMenu } from './host.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../../src/base/assert.ts';
-import type { MemberId } from '../../../../src/raft/types.ts';
+import type { MemberId } from '../../../../src/core/raft/types.ts';
 import { leftOf, packed, spent } from './budget.ts';
 import type { Budget, BudgetName } from './budget.ts';
 import { messageKey } from './cluster.ts';

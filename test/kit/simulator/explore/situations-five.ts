@@ -1,4 +1,4 @@
-import type { Message } from '../../../../src/raft/types.ts';
+import type { Message } from '../../../../src/core/raft/types.ts';
 import { noBudget } from './budget.ts';
 import type { Budget } from './budget.ts';
 import { among, sent, votes } from './script.ts';

@@ -1,5 +1,5 @@
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
-import type { Message } from '../../../../src/raft/types.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
+import type { Message } from '../../../../src/core/raft/types.ts';
 import { noBudget } from './budget.ts';
 import type { Budget } from './budget.ts';
 import { among, Script, sent, votes } from './script.ts';

@@ -1,5 +1,5 @@
 import { unreachable } from '../../../../src/base/assert.ts';
-import type { Entry, Message, VoteRequest } from '../../../../src/raft/types.ts';
+import type { Entry, Message, VoteRequest } from '../../../../src/core/raft/types.ts';
 import type { Move, Step } from './cluster.ts';
 import type { Input } from './host.ts';
 import type { View } from './view.ts';

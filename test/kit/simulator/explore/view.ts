@@ -1,4 +1,4 @@
-import type { LogBase, MemberId, PrefixHash, Role } from '../../../../src/raft/types.ts';
+import type { LogBase, MemberId, PrefixHash, Role } from '../../../../src/core/raft/types.ts';
 import { mayHaveVote, membershipText } from '../../twins/memberships.ts';
 import type { Host } from './host.ts';
 

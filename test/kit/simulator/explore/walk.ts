@@ -1,7 +1,7 @@
 import { must } from '../../../../src/base/assert.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import type { RaftCore } from '../../../../src/raft/raft-core.ts';
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
+import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { Cluster } from './cluster.ts';
 import type { Move } from './cluster.ts';
 import { changeMenu } from './host.ts';

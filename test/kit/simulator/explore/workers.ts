@@ -9,7 +9,7 @@ export interface WorkersOptions {
   readonly nowMs: () => number;
 }
 
-const script = join(import.meta.dirname, '../../../../scripts/explore.ts');
+const script = join(import.meta.dirname, '../../../../scripts/test/explore.ts');
 const heapMb = 8_192;
 /** A job looks at the time by itself; one that does not is ended so much later. */
 const graceMs = 60_000;

@@ -24,7 +24,7 @@ export interface PlantedRunOptions {
   readonly onResult?: (result: PlantedResult) => void;
   /** Bugs looked for at once. */
   readonly lanes: number;
-  /** Another command than scripts/simulate.ts, as a JSON list. */
+  /** Another command than scripts/test/simulate.ts, as a JSON list. */
   readonly simulator?: string | undefined;
   /** What is copied and broken; default: this repository. */
   readonly root?: string | undefined;

@@ -19,10 +19,10 @@ export interface TestResult {
   readonly seconds: number;
 }
 
-const folder = 'src/raft';
+const folder = 'src/core/raft';
 
 /**
- * All mutations of src/raft, in an order drawn by the seed: the first n of them are a sample of n. Types alone have no
+ * All mutations of src/core/raft, in an order drawn by the seed: the first n of them are a sample of n. Types alone have no
  * mutations.
  */
 export function drawnRaftMutations(root: string, seed: number): Mutation[] {
@@ -59,7 +59,7 @@ export async function withMutation<T>(copy: RepositoryCopy, mutation: Mutation, 
 // The random schedules are slow and kill what the others leave, so they come last and alone.
 const slowTest = 'test/unit/raft/schedule.property.test.ts';
 
-/** Runs the unit tests of src/raft in a copy, the quick ones first, and stops at the first that fails. */
+/** Runs the unit tests of src/core/raft in a copy, the quick ones first, and stops at the first that fails. */
 export async function raftTests(copy: RepositoryCopy, limitMs: number): Promise<TestResult> {
   const quick = await vitest(copy, ['test/unit/raft', '--exclude', slowTest], limitMs);
   if (quick.verdict !== 'survived') return quick;

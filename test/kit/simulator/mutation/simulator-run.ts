@@ -24,7 +24,7 @@ export function replayCommand(injected: string | undefined, { seed, profile }: F
 }
 
 function defaultCommand(): string[] {
-  return [process.execPath, '--import', 'tsx', 'scripts/simulate.ts'];
+  return [process.execPath, '--import', 'tsx', 'scripts/test/simulate.ts'];
 }
 
 function readCommand(text: string): string[] {

@@ -1,5 +1,5 @@
 import { RollcallError } from '../../../../src/base/errors.ts';
-import type { RecordedMembership } from '../../../../src/replica/membership/cluster-admin.ts';
+import type { RecordedMembership } from '../../../../src/core/replica/membership/cluster-admin.ts';
 import type { SimCluster, SimMember } from '../cluster/sim-cluster.ts';
 import type { Life } from '../cluster/sim-member.ts';
 import { inTime, isFinal } from './orders.ts';

@@ -1,5 +1,5 @@
 import { RollcallError } from '../../../../src/base/errors.ts';
-import type { ClusterAdmin } from '../../../../src/replica/membership/cluster-admin.ts';
+import type { ClusterAdmin } from '../../../../src/core/replica/membership/cluster-admin.ts';
 import type { FaultContext } from '../faults/fault-kinds.ts';
 import type { WorldClock } from '../world/world-clock.ts';
 

@@ -1,6 +1,6 @@
 import type { Random } from '../../../../src/base/random.ts';
-import { replicaTimes } from '../../../../src/replica/times.ts';
-import { stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { replicaTimes } from '../../../../src/core/replica/times.ts';
+import { stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import { drawBounds } from '../../doubles/drawn-bounds.ts';
 import type { MemberSetup } from '../cluster/sim-member.ts';
 import { allFaults } from '../faults/all-faults.ts';

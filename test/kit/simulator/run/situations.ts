@@ -1,5 +1,5 @@
-import type { ReplicaEvent } from '../../../../src/replica/events.ts';
-import type { CommandResult } from '../../../../src/state-machine/types.ts';
+import type { ReplicaEvent } from '../../../../src/core/replica/events.ts';
+import type { CommandResult } from '../../../../src/core/state-machine/types.ts';
 import { isMembershipEntry, readMembershipEntry } from '../checkers/membership-entry.ts';
 import type { SimCluster } from '../cluster/sim-cluster.ts';
 import type { Observer, SimEvent, WatchStep } from '../types.ts';

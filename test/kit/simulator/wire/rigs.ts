@@ -10,8 +10,8 @@ import type {
 import { Client, credentials, Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { AnswerCallback, ByteStream, RunningCall } from '../../../../src/client/connection/channel.ts';
 import { RollcallError } from '../../../../src/base/errors.ts';
-import { bytesService } from '../../../../src/grpc/method-table.ts';
-import { callStatusOf } from '../../../../src/grpc/status-errors.ts';
+import { bytesService } from '../../../../src/frontends/grpc/method-table.ts';
+import { callStatusOf } from '../../../../src/frontends/grpc/status-errors.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';
 import { MachineClock, ProcessClock } from '../world/process-clock.ts';
 import { settled } from '../world/microtasks.ts';

@@ -1,11 +1,11 @@
 import { RollcallError } from '../../../../src/base/errors.ts';
-import type { CallContext } from '../../../../src/grpc/call-context.ts';
-import type { GrpcService } from '../../../../src/grpc/grpc-service.ts';
-import type { GrpcLimits } from '../../../../src/grpc/limits.ts';
-import { grpcLimits } from '../../../../src/grpc/limits.ts';
-import type { GrpcObserver } from '../../../../src/grpc/observer.ts';
-import type { EndableStream, OpenStreams } from '../../../../src/grpc/open-streams.ts';
-import { type OwnApis, ownServices } from '../../../../src/grpc/own-services.ts';
+import type { CallContext } from '../../../../src/frontends/grpc/call-context.ts';
+import type { GrpcService } from '../../../../src/frontends/grpc/grpc-service.ts';
+import type { GrpcLimits } from '../../../../src/frontends/grpc/limits.ts';
+import { grpcLimits } from '../../../../src/frontends/grpc/limits.ts';
+import type { GrpcObserver } from '../../../../src/frontends/grpc/observer.ts';
+import type { EndableStream, OpenStreams } from '../../../../src/frontends/grpc/open-streams.ts';
+import { type OwnApis, ownServices } from '../../../../src/frontends/grpc/own-services.ts';
 import type { MemoryConnection } from './memory-connection.ts';
 import type { HostClock } from './pipe.ts';
 import type { ServerStreamWire } from './server-calls.ts';

@@ -1,5 +1,5 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import type { GrpcLimits } from '../../../../src/grpc/limits.ts';
+import type { GrpcLimits } from '../../../../src/frontends/grpc/limits.ts';
 import type { CallOrigin, EndStatus, ServerStreamWire } from './server-calls.ts';
 import { MemoryUnaryCall } from './server-calls.ts';
 

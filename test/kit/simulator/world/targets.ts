@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../src/base/clock.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
-import type { Probe, ProbeTarget } from '../../../../src/health/probe.ts';
+import type { Probe, ProbeTarget } from '../../../../src/registry/health/probe.ts';
 import type { KeyText } from '../types.ts';
 
 const { CHECK_FAILURE_TIMEOUT: timeout } = rollcall.v1.CheckFailure;

@@ -7,7 +7,7 @@ import {
   type JWTPayload,
   SignJWT,
 } from 'jose';
-import type { JwtIssuer, KeySource } from '../../../../src/auth/jwt-verifier.ts';
+import type { JwtIssuer, KeySource } from '../../../../src/registry/auth/jwt-verifier.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 
 export const issuerName = 'https://issuer.example';

@@ -1,4 +1,4 @@
-import type { RegistryApi } from '../../../../src/api/types.ts';
+import type { RegistryApi } from '../../../../src/registry/api/types.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { RollcallClient } from '../../../../src/client/client.ts';
 import type { ClientOptions } from '../../../../src/client/client-options.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { LocalIdentity } from '../../../../src/transport/types.ts';
+import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { RefusalReason } from '../../../../src/transport/peer-refusal.ts';
-import type { PeerAddress } from '../../../../src/transport/types.ts';
+import type { RefusalReason } from '../../../../src/core/transport/peer-refusal.ts';
+import type { PeerAddress } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { IncomingSnapshot } from '../../../../src/transport/types.ts';
+import type { IncomingSnapshot } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import type { Member } from '../transport/member.ts';
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RollcallError } from '../../../../src/base/errors.ts';
-import { encodeItems } from '../../../../src/transport/peer-codec.ts';
-import type { LocalIdentity } from '../../../../src/transport/types.ts';
+import { encodeItems } from '../../../../src/core/transport/peer-codec.ts';
+import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
 import { Bench, settle } from '../transport/bench.ts';
 import { formOf, identityOf, peerOf } from '../transport/member.ts';
 import { heartbeat } from '../transport/messages.ts';

@@ -1,9 +1,9 @@
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
-import { MemberHealth } from '../../../../src/health/member-health.ts';
-import type { ProbeResult, ProbeTarget } from '../../../../src/health/probe.ts';
-import type { InstanceCondition } from '../../../../src/state-machine/condition-codec.ts';
-import { conditionOf } from '../../../../src/state-machine/view-codec.ts';
+import { MemberHealth } from '../../../../src/registry/health/member-health.ts';
+import type { ProbeResult, ProbeTarget } from '../../../../src/registry/health/probe.ts';
+import type { InstanceCondition } from '../../../../src/core/state-machine/codecs/condition-codec.ts';
+import { conditionOf } from '../../../../src/core/state-machine/codecs/view-codec.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../doubles/memory-cluster.ts';
 
 const { v1 } = rollcall;

@@ -1,5 +1,5 @@
-import { WireWriter } from '../../../../src/base/wire-writer.ts';
-import { writeView } from '../../../../src/state-machine/view-codec.ts';
+import { WireWriter } from '../../../../src/base/encoding/wire-writer.ts';
+import { writeView } from '../../../../src/core/state-machine/codecs/view-codec.ts';
 
 /** An instance as the state has it after its first registration, at revision 1. */
 export function viewOf(spec: Uint8Array): Uint8Array {

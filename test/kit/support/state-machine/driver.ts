@@ -1,6 +1,6 @@
-import type { AppliedEntry } from '../../../../src/state-machine/interfaces.ts';
-import { encodeBatch, encodeCommand } from '../../../../src/state-machine/command-codec.ts';
-import { RegistryState } from '../../../../src/state-machine/registry-state.ts';
+import type { AppliedEntry } from '../../../../src/core/state-machine/interfaces.ts';
+import { encodeBatch, encodeCommand } from '../../../../src/core/state-machine/codecs/command-codec.ts';
+import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
 import {
   type ApplyOutcome,
   type Command,
@@ -11,7 +11,7 @@ import {
   type SessionOperation,
   type StateMachineBounds,
   stateMachineBounds,
-} from '../../../../src/state-machine/types.ts';
+} from '../../../../src/core/state-machine/types.ts';
 import { assertEqual, must } from '../../../../src/base/assert.ts';
 import { reloadFlat } from './flat-load.ts';
 

@@ -1,9 +1,9 @@
 import { assert, must } from '../../../../src/base/assert.ts';
-import type { RecordPacker } from '../../../../src/state-machine/interfaces.ts';
-import { RegistryState } from '../../../../src/state-machine/registry-state.ts';
-import { RunJoiner } from '../../../../src/state-machine/run-joiner.ts';
-import type { StateMachineBounds } from '../../../../src/state-machine/types.ts';
-import { BlockPacker, unpackRecords } from '../../../../src/storage/flat-blocks.ts';
+import type { RecordPacker } from '../../../../src/core/state-machine/interfaces.ts';
+import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
+import { RunJoiner } from '../../../../src/core/state-machine/persistence/run-joiner.ts';
+import type { StateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { BlockPacker, unpackRecords } from '../../../../src/core/storage/state/flat-blocks.ts';
 
 type Contents = ReadonlyMap<string, Uint8Array>;
 

@@ -1,6 +1,6 @@
-import { memberUri } from '../../../../src/base/certificate-names.ts';
+import { memberUri } from '../../../../src/base/security/certificate-names.ts';
 import { issue, newAuthority } from '../../../../src/cli/serve/authority.ts';
-import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/transport/tls.ts';
+import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/daemon/net/tls.ts';
 
 /** TLS for members of these names, all of one authority. */
 export async function tlsFor(names: readonly string[], allowsPlaintext = false): Promise<(name: string) => TlsOptions> {

@@ -1,7 +1,7 @@
 import { supportedLevels } from '../../../../src/base/feature-levels.ts';
-import type { MemberId, Message } from '../../../../src/raft/types.ts';
-import type { TransportLimits } from '../../../../src/transport/transport-limits.ts';
-import type { PeerTransport } from '../../../../src/transport/peer-transport.ts';
+import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
+import type { TransportLimits } from '../../../../src/core/transport/transport-limits.ts';
+import type { PeerTransport } from '../../../../src/core/transport/peer-transport.ts';
 import type {
   Forwarded,
   FormState,
@@ -10,7 +10,7 @@ import type {
   PeerAddress,
   ProbeResult,
   TransportHandlers,
-} from '../../../../src/transport/types.ts';
+} from '../../../../src/core/transport/types.ts';
 import { heartbeat } from './messages.ts';
 import type { TransportTwin } from './twins.ts';
 

@@ -1,8 +1,8 @@
 // Messages for the tests of the transport: arbitrary ones, and small makers.
 import fc from 'fast-check';
-import type { Entry, Heartbeat, Message } from '../../../../src/raft/types.ts';
-import type { PeerIdentity } from '../../../../src/transport/peer-codec.ts';
-import type { Forwarded, FormState } from '../../../../src/transport/types.ts';
+import type { Entry, Heartbeat, Message } from '../../../../src/core/raft/types.ts';
+import type { PeerIdentity } from '../../../../src/core/transport/peer-codec.ts';
+import type { Forwarded, FormState } from '../../../../src/core/transport/types.ts';
 
 export const envelope = { from: 'a', to: 'b', fromBoot: 7 } as const;
 

@@ -3,12 +3,12 @@ import { ManualClock } from '../../twins/manual-clock.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
-import { GrpcTransport } from '../../../../src/transport/grpc-transport.ts';
-import type { TransportLimits } from '../../../../src/transport/transport-limits.ts';
+import { GrpcTransport } from '../../../../src/core/transport/grpc-transport.ts';
+import type { TransportLimits } from '../../../../src/core/transport/transport-limits.ts';
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../twins/memory-network.ts';
 import { MemoryTransport } from '../../twins/memory-transport.ts';
-import type { TlsOptions } from '../../../../src/transport/tls.ts';
-import type { PeerTransport } from '../../../../src/transport/peer-transport.ts';
+import type { TlsOptions } from '../../../../src/daemon/net/tls.ts';
+import type { PeerTransport } from '../../../../src/core/transport/peer-transport.ts';
 
 /** How a suite makes members and lets time pass, whichever the twin. */
 export interface TransportTwin {

@@ -1,5 +1,5 @@
 import { Server, ServerCredentials, type ServerUnaryCall } from '@grpc/grpc-js';
-import { bytesService } from '../../../../src/grpc/method-table.ts';
+import { bytesService } from '../../../../src/frontends/grpc/method-table.ts';
 
 /** How the `user-agent` of each caller begins. Envoy passes on that of the test. */
 const agents = { envoy: 'envoy', go: 'grpc-go', java: 'grpc-java', python: 'grpc-python', node: 'grpc-node' } as const;

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { RaftCore } from '../../../../src/raft/raft-core.ts';
+import { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import { noBudget } from '../../../kit/simulator/explore/budget.ts';
 import { Cluster } from '../../../kit/simulator/explore/cluster.ts';
 import { loadGlass } from '../../../kit/simulator/explore/glass-core.ts';

@@ -4,13 +4,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { mutantNames, mutantText, plant } from '../../../kit/simulator/explore/mutant-hunt.ts';
 
-// Hunting them takes minutes (`scripts/explore.ts --mutants all`); that each still fits the sources is seen here.
+// Hunting them takes minutes (`scripts/test/explore.ts --mutants all`); that each still fits the sources is seen here.
 describe('planted faults of the core', () => {
   let directory = '';
 
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-plant-'));
-    cpSync(join(import.meta.dirname, '../../../../src/raft'), join(directory, 'src/raft'), { recursive: true });
+    cpSync(join(import.meta.dirname, '../../../../src/core/raft'), join(directory, 'src/core/raft'), {
+      recursive: true,
+    });
   });
 
   afterEach(() => {

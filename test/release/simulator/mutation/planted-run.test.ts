@@ -154,7 +154,7 @@ describe('the command of the simulator', () => {
     expect(simulatorCommand('["a","b"]', 3, 7).join(' ')).toBe(`a b ${options}`);
     const finding = { seed: '9', checker: 'c', profile: 'leases' };
     expect(replayCommand('["a"]', finding).join(' ')).toBe('a --seed 9 --profile leases --quiet');
-    expect(simulatorCommand(undefined, 1, 1)).toContain('scripts/simulate.ts');
+    expect(simulatorCommand(undefined, 1, 1)).toContain('scripts/test/simulate.ts');
     expect(() => simulatorCommand('"a"', 1, 1)).toThrow(/expected a JSON list/);
   });
 

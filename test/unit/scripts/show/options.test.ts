@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseShowOptions } from '../../../../scripts/show/options.ts';
+import { parseShowOptions } from '../../../../scripts/demo/options.ts';
 
 describe('parseShowOptions', () => {
   it('knows its options', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { duration, Screen, seconds, wantsColours } from '../../../../scripts/show/screen.ts';
+import { duration, Screen, seconds, wantsColours } from '../../../../scripts/demo/screen.ts';
 
 function printed(coloured: boolean, use: (screen: Screen) => void): string {
   let text = '';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CommandBody } from '../../../../src/state-machine/types.ts';
+import type { CommandBody } from '../../../../src/core/state-machine/types.ts';
 import type { Action, Outcome } from '../../../kit/simulator/types.ts';
 import {
   key,

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import type { CommandBody } from '../../../../src/state-machine/types.ts';
+import type { CommandBody } from '../../../../src/core/state-machine/types.ts';
 import { expectBreach, expectClean, Story } from '../../../kit/simulator/checkers/story-kit.ts';
 
 const ttlMs = 5_500;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { encodeLockCommand, type LockCommand } from '../../../../src/state-machine/lock-table.ts';
+import { encodeLockCommand, type LockCommand } from '../../../../src/core/state-machine/tables/lock-table.ts';
 import type { Action } from '../../../kit/simulator/types.ts';
 import { Locks } from '../../../kit/simulator/checkers/locks.ts';
 import { TableStory } from '../../../kit/simulator/checkers/table-story.ts';

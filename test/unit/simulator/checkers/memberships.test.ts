@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type Membership, votersOnly } from '../../../../src/raft/membership.ts';
-import { encodeMembership } from '../../../../src/raft/system-entries.ts';
-import type { AppendRequest, Entry, Message } from '../../../../src/raft/types.ts';
+import { type Membership, votersOnly } from '../../../../src/core/raft/membership.ts';
+import { encodeMembership } from '../../../../src/core/raft/system-entries.ts';
+import type { AppendRequest, Entry, Message } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { KnownMemberships } from '../../../kit/simulator/checkers/known-memberships.ts';
 import { isMembershipEntry, readMembershipEntry } from '../../../kit/simulator/checkers/membership-entry.ts';

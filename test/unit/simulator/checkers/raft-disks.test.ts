@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { votersOnly } from '../../../../src/raft/membership.ts';
-import { encodeMembership } from '../../../../src/raft/system-entries.ts';
-import type { Entry, Message } from '../../../../src/raft/types.ts';
+import { votersOnly } from '../../../../src/core/raft/membership.ts';
+import { encodeMembership } from '../../../../src/core/raft/system-entries.ts';
+import type { Entry, Message } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { KnownMemberships } from '../../../kit/simulator/checkers/known-memberships.ts';
 import { RaftDisks } from '../../../kit/simulator/checkers/raft-disks.ts';

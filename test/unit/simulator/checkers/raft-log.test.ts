@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { noMembership } from '../../../../src/raft/membership.ts';
-import type { AppendRequest, Entry, Message } from '../../../../src/raft/types.ts';
+import { noMembership } from '../../../../src/core/raft/membership.ts';
+import type { AppendRequest, Entry, Message } from '../../../../src/core/raft/types.ts';
 import { Story, expectBreach } from '../../../kit/simulator/checkers/story-kit.ts';
 
 /** An entry whose hash tells where it comes from. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Entry, Message } from '../../../../src/raft/types.ts';
+import type { Entry, Message } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { Story, expectBreach } from '../../../kit/simulator/checkers/story-kit.ts';
 

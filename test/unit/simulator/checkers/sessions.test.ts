@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { SessionOperation } from '../../../../src/state-machine/types.ts';
+import type { SessionOperation } from '../../../../src/core/state-machine/types.ts';
 import {
   key,
   nameOf,

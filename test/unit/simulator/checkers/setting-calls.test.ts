@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { encodeConfigCommand } from '../../../../src/state-machine/config-table.ts';
-import { type CommandBody, type CommandResult, stateMachineBounds } from '../../../../src/state-machine/types.ts';
+import { encodeConfigCommand } from '../../../../src/core/state-machine/tables/config-table.ts';
+import { type CommandBody, type CommandResult, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
 import type { Action, SettingOperation, SettingsChange } from '../../../kit/simulator/types.ts';
 import { Horizon } from '../../../kit/simulator/checkers/horizon.ts';
 import { SettingCalls } from '../../../kit/simulator/checkers/setting-calls.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
-import { decodeBatch } from '../../../../src/state-machine/command-codec.ts';
+import { decodeBatch } from '../../../../src/core/state-machine/codecs/command-codec.ts';
 import { entryOf } from '../../../kit/doubles/change-model.ts';
 import { readCommands } from '../../../kit/simulator/checkers/commands.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import type { CommandBody } from '../../../../src/state-machine/types.ts';
+import type { CommandBody } from '../../../../src/core/state-machine/types.ts';
 import {
   key,
   nameOf,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { drainTableName, encodeDrainCommand } from '../../../../src/state-machine/drain-table.ts';
-import type { CommandBody } from '../../../../src/state-machine/types.ts';
+import { drainTableName, encodeDrainCommand } from '../../../../src/core/state-machine/tables/drain-table.ts';
+import type { CommandBody } from '../../../../src/core/state-machine/types.ts';
 import type { WatchStep } from '../../../kit/simulator/types.ts';
 import { key, Story, expectBreach, expectClean } from '../../../kit/simulator/checkers/story-kit.ts';
 

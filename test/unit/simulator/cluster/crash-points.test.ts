@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { diskSteps } from '../../../kit/twins/memory-disk.ts';
-import { segmentPath } from '../../../../src/storage/segment.ts';
+import { segmentPath } from '../../../../src/core/storage/log/segment.ts';
 import { crashPoints, pointAfter, pointBefore } from '../../../kit/simulator/cluster/crash-points.ts';
 
 const paths = [segmentPath(1), 'hard-state', 'identity', 'log/mark', 'state', 'state/0001', 'state/0001/CURRENT'];

@@ -8,7 +8,7 @@ import type {
   InstanceName,
   SessionOperation,
   SessionOutcome,
-} from '../../../../src/state-machine/types.ts';
+} from '../../../../src/core/state-machine/types.ts';
 import { ChangeModel } from '../../../kit/doubles/change-model.ts';
 import { checkInstances } from '../../../kit/simulator/linearizability/check-instances.ts';
 import type {

@@ -5,7 +5,7 @@ import { drawnRaftMutations, mutationKey } from '../../../kit/simulator/mutation
 
 /** Every text that one mutation makes of this one. */
 function variants(text: string): string[] {
-  return mutationsOf('src/raft/x.ts', text).map((mutation) => mutated(text, mutation));
+  return mutationsOf('src/core/raft/x.ts', text).map((mutation) => mutated(text, mutation));
 }
 
 describe('mutationsOf', () => {
@@ -63,7 +63,7 @@ describe('mutationsOf', () => {
   });
 
   it('names the line', () => {
-    expect(mutationsOf('src/raft/x.ts', '\n\nconst a = b < c;\n').map(({ line }) => line)).toEqual([3, 3]);
+    expect(mutationsOf('src/core/raft/x.ts', '\n\nconst a = b < c;\n').map(({ line }) => line)).toEqual([3, 3]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ReplicaEvent } from '../../../../src/replica/events.ts';
+import type { ReplicaEvent } from '../../../../src/core/replica/events.ts';
 import { Losses } from '../../../kit/simulator/run/losses.ts';
 
 it('sees a loss that no fault explains, once for each that is not repaired', () => {

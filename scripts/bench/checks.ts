@@ -1,0 +1,97 @@
+// What health checks cost three members, and how soon they find that all instances fail; `--help` says how to call it.
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { RollcallClient } from '../../src/client/client.ts';
+import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { readOptions, wholeOption } from '../command-line.ts';
+import { usageOf } from './cluster/member-figures.ts';
+
+const help = `Usage: npm run bench -- checks [options]    (after npm run build)
+
+  --instances N   default 10000
+  --kind KIND     of their checks: tcp or http (default tcp)
+  --seconds N     of each measurement (default 30)
+`;
+
+const { values } = readOptions({
+  options: {
+    instances: { type: 'string', default: '10000' },
+    kind: { type: 'string', default: 'tcp' },
+    seconds: { type: 'string', default: '30' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+const service = 'checked';
+/** Of one registration. */
+const batchMax = 200;
+const startMsMax = 60_000;
+const failedMsMax = 120_000;
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+/** Percent of a core that each member takes from now on, and how much the log grows meanwhile. */
+async function measure(cluster: ProcessCluster, client: RollcallClient, seconds: number): Promise<string> {
+  const usages = (): number[] => cluster.members.map(({ id }) => usageOf(cluster.pidOf(id) ?? 0).cpuMs);
+  const commit = async (): Promise<number> => (await client.status()).commitIndex;
+  const [before, from] = [usages(), await commit()];
+  await pause(seconds * 1_000);
+  const shares = usages().map((ms, i) => `${((ms - (before[i] ?? 0)) / seconds / 10).toFixed(1)} %`);
+  return `${shares.join(', ')} of a core; ${(await commit()) - from} entries in the log`;
+}
+
+async function register(client: RollcallClient, count: number, kind: 'tcp' | 'http', port: number): Promise<void> {
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+  for (let from = 0; from < count; from += batchMax) {
+    const ids = Array.from({ length: Math.min(batchMax, count - from) }, (_, i) => `checked-${from + i}`);
+    const instances = ids.map((id) => ({ service, id, endpoints, check: { kind } }));
+    await client.batchRegister({ instances, lifetime: { persistent: true } });
+  }
+}
+
+async function main(): Promise<void> {
+  if (values.help) return say(help.trimEnd());
+  const count = wholeOption('instances', values.instances, 1);
+  const seconds = wholeOption('seconds', values.seconds, 1);
+  const kind = values.kind === 'http' ? 'http' : 'tcp';
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-checks-'));
+  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  const client = new RollcallClient({ servers: cluster.clientAddresses.join(), callTimeoutMs: startMsMax });
+  let connections = 0;
+  const instances = createServer((_, response) => response.end()).listen(0, '127.0.0.1');
+  instances.on('connection', () => connections++);
+  try {
+    await once(instances, 'listening');
+    cluster.startAll();
+    await cluster.leader(startMsMax);
+    say(`without instances: ${await measure(cluster, client, seconds)}`);
+    await register(client, count, kind, (instances.address() as AddressInfo).port);
+    // The first checks come at once.
+    await pause(startMsMax / 2);
+    const before = connections;
+    say(`${count} instances with ${kind}: ${await measure(cluster, client, seconds)}`);
+    say(`checks a second: ${Math.round((connections - before) / seconds)}`);
+    instances.closeAllConnections();
+    instances.close();
+    const startMs = performance.now();
+    while ((await client.resolve(service, { limit: 1 })).callable > 0) {
+      if (performance.now() - startMs > failedMsMax) throw new Error('some instances still count as working');
+      await pause(100);
+    }
+    say(`all count as failing after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
+  } finally {
+    client.close();
+    instances.close();
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+await main();

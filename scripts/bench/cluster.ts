@@ -1,0 +1,153 @@
+// Rates, memory and starts of three members; ours beside etcd's. `--help` says how to call it.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { constants, tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { buildClient } from './cluster/load-client.ts';
+import { BenchRound, rateRows, type RoundOptions } from './cluster/round.ts';
+import { configurationOf } from './cluster/settings.ts';
+import { figure, type Sample, tableOf } from './cluster/table.ts';
+import { positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { EtcdCluster } from './failover/etcd-cluster.ts';
+import type { MeasuredCluster } from './failover/measured-cluster.ts';
+import { RollcallCluster } from './failover/rollcall-cluster.ts';
+
+const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'start', 'restart'];
+const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.26)
+
+  --peer etcd     measures three members of etcd too, in alternating rounds
+  --quick         2 rounds of 0.7 s; one round for what needs a filled cluster
+  --rows A,B      only these: ${groups.join(', ')}
+  --million       also memory and a restart after SIGTERM with a million instances, in one round
+  --rounds N      rounds of each store (default 5)
+  --seconds N     measured time of a rate, after as long a warm-up (default 3);
+                  a member's first row has three times that warm-up
+  --instances N   in the cluster for memory and restart (default 200000)
+  --executable F  members run this file in place of dist/
+  --config LINE   a setting of Rollcall's members, such as 'consensusThread: false' or
+                  'limits.callsInFlightMax: 4096'; may be repeated
+`;
+const legend = `
+Medians of the rounds. 10x100: 10 connections with 100 calls or streams each.
+A ratio above 1 means that Rollcall is better; the range of the rounds is in brackets.
+cpu: processor time for one operation, of all members; for a restart, of that member.
+`;
+
+const { values } = readOptions({
+  options: {
+    peer: { type: 'string' },
+    quick: { type: 'boolean', default: false },
+    rows: { type: 'string', default: groups.join(',') },
+    million: { type: 'boolean', default: false },
+    rounds: { type: 'string' },
+    seconds: { type: 'string' },
+    instances: { type: 'string', default: '200000' },
+    executable: { type: 'string' },
+    config: { type: 'string', multiple: true, default: [] },
+    help: { type: 'boolean', default: false },
+  },
+});
+if (values.help) {
+  process.stdout.write(help);
+  process.exit(0);
+}
+const rounds = wholeOption('rounds', values.rounds ?? (values.quick ? '2' : '5'), 1);
+const measuredMs = Math.ceil(positiveOption('seconds', values.seconds ?? (values.quick ? '0.7' : '3')) * 1_000);
+const instances = wholeOption('instances', values.instances, 1);
+const chosen = new Set(values.rows.split(',').filter((name) => name !== ''));
+for (const name of chosen) if (!groups.includes(name)) refuse(`--rows has "${name}", expected ${groups.join(', ')}`);
+if (values.peer !== undefined && values.peer !== 'etcd') refuse(`--peer is "${values.peer}", expected etcd`);
+if (spawnSync('go', ['version']).status !== 0) refuse('go is not installed');
+if (values.peer !== undefined && spawnSync('etcd', ['--version']).status !== 0) refuse('etcd is not installed');
+const stores = values.peer === undefined ? ['Rollcall'] : ['Rollcall', values.peer];
+const extraConfiguration = readSettings();
+
+function readSettings(): string {
+  try {
+    return configurationOf(values.config);
+  } catch (error) {
+    return refuse(`--config: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}
+
+async function clusterOf(store: string, directory: string): Promise<MeasuredCluster> {
+  const members = await planMembers(3);
+  if (store === 'etcd') return new EtcdCluster(directory, members);
+  const cluster: ProcessCluster = new ProcessCluster({
+    directory,
+    members,
+    extraConfiguration,
+    ...(values.executable !== undefined && { launcher: resolve(values.executable) }),
+    // The client would wait for minutes for a member that has refused its configuration.
+    onExit: (id, code) => {
+      if (code !== null && code !== 0) refuse(`member ${id} has ended with code ${code}:\n${cluster.logTail(id)}`);
+    },
+  });
+  return new RollcallCluster(cluster, false);
+}
+
+const home = mkdtempSync(join(tmpdir(), 'rollcall-bench-'));
+process.on('exit', () => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
+// An exit also ends the members and the client; a signal alone would leave them running.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+  process.on(signal, () => process.exit(128 + constants.signals[signal]));
+}
+
+const samples: Sample[] = [];
+const options: RoundOptions = {
+  program: buildClient(home),
+  measuredMs,
+  restMs: values.quick ? 3_000 : 10_000,
+  onSample: (sample) => {
+    samples.push(sample);
+    process.stderr.write(`${sample.store}: ${sample.row}: ${figure(sample.value)} ${sample.unit}\n`);
+  },
+};
+
+/** Only one cluster runs at a time, and the stores take turns at being first. */
+async function alternate(count: number, measure: (round: BenchRound) => Promise<void>): Promise<void> {
+  for (let n = 0; n < count; n++) {
+    for (const store of n % 2 === 0 ? stores : stores.toReversed()) {
+      const directory = join(home, store);
+      const cluster = await clusterOf(store, directory);
+      try {
+        await measure(new BenchRound(cluster, options));
+      } finally {
+        // Nobody needs the data again, and a clean stop takes seconds.
+        await Promise.all([...cluster.addresses.keys()].map((id) => cluster.kill(id, 'SIGKILL')));
+        await cluster.stop();
+      }
+      rmSync(directory, { recursive: true });
+    }
+  }
+}
+
+const rates = rateRows.filter(({ group }) => chosen.has(group));
+if (rates.length > 0 || chosen.has('start') || chosen.has('memory')) {
+  await alternate(rounds, async (round) => {
+    await round.start(chosen.has('start'));
+    if (chosen.has('memory')) await round.memory();
+    for (const row of rates) await round.rate(row);
+  });
+}
+if (chosen.has('memory') || chosen.has('restart')) {
+  await alternate(values.quick ? 1 : rounds, async (round) => {
+    await round.start(false);
+    await round.fill(instances);
+    if (chosen.has('memory')) await round.memory();
+    if (!chosen.has('restart')) return;
+    // The kill comes first, so that the member finds nothing that a clean stop has left.
+    await round.restart('SIGKILL');
+    await round.restart('SIGTERM');
+  });
+}
+if (values.million) {
+  await alternate(1, async (round) => {
+    await round.start(false);
+    await round.fill(1_000_000);
+    await round.memory();
+    await round.restart('SIGTERM');
+  });
+}
+process.stdout.write(tableOf(samples, stores) + legend);

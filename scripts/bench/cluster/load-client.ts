@@ -1,0 +1,79 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { must } from '../../../src/base/assert.ts';
+import { endsWithUs } from '../../../test/kit/processes/process-cluster.ts';
+import { usageOf } from './member-figures.ts';
+
+/** What the program in `load/` is to do. `load/kinds.go` has the kinds. */
+export interface Job {
+  /** The name of the cluster. */
+  readonly store: string;
+  readonly kind: 'register' | 'session' | 'stale' | 'linearizable' | 'watch' | 'keep-alive' | 'fill' | 'await';
+  /** The connections take these in turn. Single writes go to the first. */
+  readonly addresses: readonly string[];
+  readonly connections?: number;
+  /** Calls or streams at a time on each connection. */
+  readonly lanes?: number;
+  /** How many `fill` writes, or has written before `await`. */
+  readonly instances?: number;
+  readonly warmMs?: number;
+  readonly measuredMs?: number;
+}
+
+/** All of it counts the measured time only. */
+export interface JobResult {
+  readonly operations: number;
+  readonly seconds: number;
+  readonly serversCpuMs: number;
+  readonly clientCpuMs: number;
+}
+
+/** Leaves time to write a million instances on a slow machine. */
+const spareMs = 600_000;
+
+/** Builds the program, and returns its path. It borrows the pinned modules of the Go example. */
+export function buildClient(directory: string): string {
+  const program = join(directory, 'load');
+  const folder = join(import.meta.dirname, 'load');
+  const sources = readdirSync(folder).filter((name) => name.endsWith('.go'));
+  const args = ['build', '-o', program, ...sources.map((name) => join(folder, name))];
+  const built = spawnSync('go', args, { cwd: join(import.meta.dirname, '../../../examples/go'), stdio: 'inherit' });
+  if (built.status !== 0) throw new Error('Go did not build the client', { cause: built.error });
+  return program;
+}
+
+/**
+ * @param serversCpuMs Reads the processor time that the members have used so far.
+ * @param onBegin Runs when the measured time has begun.
+ */
+export async function runJob(
+  program: string,
+  job: Job,
+  serversCpuMs: () => number,
+  onBegin?: () => void,
+): Promise<JobResult> {
+  const timeout = Math.ceil((job.warmMs ?? 0) + (job.measuredMs ?? 0) + spareMs);
+  const child = spawn(program, [JSON.stringify(job)], { stdio: ['pipe', 'pipe', 'inherit'], timeout });
+  endsWithUs(child);
+  const gone = once(child, 'exit');
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<{ line: string; servers: number; client: number }> => {
+    const next = await lines.next();
+    if (next.done === true) throw new Error(`the job ${job.kind} has failed with ${job.store}`);
+    return { line: next.value, servers: serversCpuMs(), client: usageOf(must(child.pid, 'the client')).cpuMs };
+  };
+  try {
+    const before = await nextLine();
+    onBegin?.();
+    const after = await nextLine();
+    const [operations = 0, seconds = 0] = after.line.split(' ').map(Number);
+    const clientCpuMs = after.client - before.client;
+    return { operations, seconds, serversCpuMs: after.servers - before.servers, clientCpuMs };
+  } finally {
+    child.stdin.destroy();
+    await gone;
+  }
+}

@@ -1,0 +1,171 @@
+// How long no write is acknowledged when the leader is killed, stands still, or is asked to end; ours beside etcd's.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { SeededRandom } from '../../src/base/random.ts';
+import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { onInterruption, positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { EtcdCluster } from './failover/etcd-cluster.ts';
+import {
+  type Counts,
+  planRounds,
+  readResults,
+  renderResults,
+  resultOfOtherSetup,
+  writeResults,
+} from './failover/gap-report.ts';
+import { type GapResult, type GapRound, GapRun } from './failover/gap-run.ts';
+import type { MeasuredCluster } from './failover/measured-cluster.ts';
+import { RollcallCluster } from './failover/rollcall-cluster.ts';
+
+const help = `Usage: npm run bench -- failover [options]    (after npm run build)
+
+  --against LIST  of rollcall,etcd (default rollcall, and etcd where it is installed)
+  --kills N       SIGKILL to the leader (default 20)
+  --pauses N      SIGSTOP of the leader for 1.5 to 3 s (default 5)
+  --terms N       SIGTERM to the leader (default 5)
+  --nones N       nothing, to see what gaps the load has by itself (default 5)
+  --clients N     writing clients (default 12)
+  --lanes N       writes that each has under way (default 3)
+  --pause-ms N    mean pause of each before a write (default 4)
+  --sessions      our clients write through a session of the client library each, as services do that register
+                  themselves; default: by single calls
+  --calm          the clients rest while the member that was struck starts anew, which takes less time then: more
+                  rounds an hour; what its return does to writes is not in the gaps
+  --seed N        draws moments (default 1)
+  --minutes N     stop after so long, with what was done (default 30)
+  --results FILE  add to what earlier runs have left there, and do only what is missing of the counts above:
+                  the same command again goes on where the last one has stopped
+  --report FILE   write the figures as Markdown
+  --keep          leave data and logs of the members in place; so they are after a failure
+`;
+
+const { values } = readOptions({
+  options: {
+    against: { type: 'string' },
+    kills: { type: 'string', default: '20' },
+    pauses: { type: 'string', default: '5' },
+    terms: { type: 'string', default: '5' },
+    nones: { type: 'string', default: '5' },
+    clients: { type: 'string', default: '12' },
+    lanes: { type: 'string', default: '3' },
+    'pause-ms': { type: 'string', default: '4' },
+    sessions: { type: 'boolean', default: false },
+    calm: { type: 'boolean', default: false },
+    seed: { type: 'string', default: '1' },
+    minutes: { type: 'string', default: '30' },
+    results: { type: 'string' },
+    report: { type: 'string' },
+    keep: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+const counts: Counts = {
+  kill: wholeOption('kills', values.kills),
+  pause: wholeOption('pauses', values.pauses),
+  term: wholeOption('terms', values.terms),
+  none: wholeOption('nones', values.nones),
+};
+const untilMs = performance.now() + positiveOption('minutes', values.minutes) * 60_000;
+
+function storesToMeasure(): string[] {
+  if (values.against === undefined) {
+    if (spawnSync('etcd', ['--version']).status === 0) return ['rollcall', 'etcd'];
+    process.stdout.write('etcd is not installed: left out\n');
+    return ['rollcall'];
+  }
+  const names = values.against.split(',');
+  for (const name of names) {
+    if (name !== 'rollcall' && name !== 'etcd') refuse(`--against takes rollcall and etcd; ${name} is neither`);
+  }
+  return names;
+}
+
+async function clusterOf(name: string, directory: string): Promise<MeasuredCluster> {
+  const plans = await planMembers(3);
+  if (name === 'etcd') return new EtcdCluster(join(directory, 'etcd'), plans);
+  const cluster = new ProcessCluster({ directory: join(directory, 'rollcall'), members: plans });
+  return new RollcallCluster(cluster, values.sessions);
+}
+
+function tell(name: string, round: GapRound, number: number, of: number): void {
+  const { kind, gapMs, fromMs, terms, lateMs, writesPerSecond, retries, failed, wholeMs } = round;
+  process.stdout.write(
+    `${name} ${number}/${of} ${kind}: ${gapMs} ms from ${fromMs} ms on, ${terms} terms, ` +
+      `machine late by ${lateMs} ms, ${writesPerSecond} writes/s before, ` +
+      `${retries} repeated, ${failed} failed, whole after ${wholeMs} ms\n`,
+  );
+}
+
+/** What makes figures comparable, in words. */
+function setupOf(name: string): string {
+  const writes = values.sessions && name !== 'etcd' ? 'sessions' : 'single calls';
+  const load = `${values.clients} clients x ${values.lanes} lanes, rests of about ${values['pause-ms']} ms, ${writes}`;
+  return values.calm ? `${load}, calm` : load;
+}
+
+/** Measures one store; what was done before a failure is kept too. */
+async function measure(cluster: MeasuredCluster, earlier: readonly GapResult[]): Promise<GapResult[]> {
+  const plan = planRounds(counts, cluster.name, earlier);
+  if (plan.length === 0) return [...earlier];
+  const run = new GapRun({
+    cluster,
+    setup: setupOf(cluster.name),
+    random: new SeededRandom(wholeOption('seed', values.seed) + earlier.length),
+    plan,
+    clients: wholeOption('clients', values.clients, 1),
+    lanes: wholeOption('lanes', values.lanes, 1),
+    pauseMs: wholeOption('pause-ms', values['pause-ms']),
+    isCalm: values.calm,
+    untilMs,
+    onRound: (round, number) => tell(cluster.name, round, number, plan.length),
+  });
+  const forget = onInterruption(() => run.interrupt());
+  try {
+    await run.run();
+  } finally {
+    run.close();
+    await cluster.stop();
+    forget();
+    if (values.results !== undefined) writeResults(values.results, [...earlier, run.result]);
+  }
+  return [...earlier, run.result];
+}
+
+async function main(): Promise<number> {
+  if (values.help) {
+    process.stdout.write(help);
+    return 0;
+  }
+  const stores = storesToMeasure();
+  let results = values.results === undefined ? [] : readResults(values.results);
+  // Before anything is measured, or there is anything to take back.
+  const names = stores.map((store) => (store === 'etcd' ? 'etcd' : 'Rollcall'));
+  const other = resultOfOtherSetup(results, new Map(names.map((name) => [name, setupOf(name)])));
+  if (other !== undefined)
+    refuse(`${values.results} has figures of ${other.name} with ${other.setup}: give another file`);
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-failover-'));
+  let isClean = false;
+  try {
+    const clusters: MeasuredCluster[] = [];
+    for (const name of stores) {
+      const cluster = await clusterOf(name, directory);
+      clusters.push(cluster);
+      results = await measure(cluster, results);
+    }
+    const text = renderResults(results, `npm run bench -- failover ${process.argv.slice(2).join(' ')}`);
+    process.stdout.write(`\n${text}`);
+    if (values.report !== undefined) writeFileSync(values.report, text);
+    isClean = results.every(({ breaches }) => breaches.length === 0);
+    const isComplete = clusters.every(({ name }) => planRounds(counts, name, results).length === 0);
+    if (!isComplete) process.stdout.write('\nNot all rounds are done.\n');
+    return isClean && isComplete ? 0 : 1;
+  } finally {
+    if (isClean && !values.keep) rmSync(directory, { recursive: true, force: true });
+    else process.stdout.write(`data and logs: ${directory}\n`);
+  }
+}
+
+process.exitCode = await main();

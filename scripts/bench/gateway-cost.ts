@@ -1,0 +1,116 @@
+// Processor time of a call through the gateway beside a plain pipe of node:http; `--help` says how to call it.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { Agent, createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { startRegistry } from '../../src/testkit/index.ts';
+import { RollcallClient } from '../../src/client/client.ts';
+import { freePorts } from '../../test/kit/processes/free-ports.ts';
+import { endsWithUs } from '../../test/kit/processes/process-cluster.ts';
+import { readOptions, wholeOption } from '../command-line.ts';
+
+const help = `Usage: npm run bench -- gateway-cost [options]    (after npm run build)
+
+Sends calls in turn through the gateway and through a plain pipe of node:http, and prints the median processor time of
+a call of each. Linux only.
+
+  --rounds N    of each (default 10)
+  --calls N     in each round (default 5000)
+`;
+
+const { values } = readOptions({
+  options: {
+    rounds: { type: 'string', default: '10' },
+    calls: { type: 'string', default: '5000' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+const lanes = 32;
+/** Of /proc/PID/stat. */
+const ticksPerSecond = 100;
+
+async function ready(args: readonly string[]): Promise<ChildProcess> {
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  endsWithUs(child);
+  for await (const text of child.stdout) if (String(text).includes('"serves"')) break;
+  child.stdout.resume();
+  return child;
+}
+
+/** Processor time that a process has used, s. */
+function usedSeconds({ pid }: ChildProcess): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    .replace(/^.*\) /, '')
+    .split(' ');
+  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+}
+
+async function send(port: number, path: string, calls: number): Promise<void> {
+  const agent = new Agent({ keepAlive: true, maxSockets: lanes });
+  let left = calls;
+  const lane = async (): Promise<void> => {
+    while (left-- > 0) {
+      await new Promise((resolve, reject) => {
+        const call = request({ agent, port, path }, (response) => response.resume().once('end', resolve));
+        call.once('error', reject).end();
+      });
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, lane));
+  agent.destroy();
+}
+
+function median(numbers: readonly number[]): number {
+  return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? Number.NaN;
+}
+
+async function main(): Promise<void> {
+  if (values.help) {
+    process.stdout.write(help);
+    return;
+  }
+  const rounds = wholeOption('rounds', values.rounds, 1);
+  const calls = wholeOption('calls', values.calls, 1);
+  const body = 'x'.repeat(200);
+  const instance = createServer((_request, response) => response.end(body)).listen(0, '127.0.0.1');
+  // A plain pipe does not survive a connection that ends between two rounds.
+  instance.keepAliveTimeout = 600_000;
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-gateway-cost-'));
+  const registry = await startRegistry();
+  const client = new RollcallClient({ servers: registry.address });
+  const [gatewayPort = 0, pipePort = 0] = await freePorts(2);
+  const { port } = instance.address() as AddressInfo;
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+  await client.register({ instance: { service: 'web', id: 'a', endpoints }, lifetime: { persistent: true } });
+  const file = join(directory, 'gateway.yaml');
+  const registryLine = `registry: { servers: ["${registry.address}"] }`;
+  writeFileSync(file, `listen: 127.0.0.1:${gatewayPort}\nanonymous: true\n${registryLine}\nservices: { web: {} }\n`);
+  const gateway = await ready([join(import.meta.dirname, '../../dist/cli/launcher.cjs'), 'gateway', '--config', file]);
+  const pipe = await ready(['--import', 'tsx', 'scripts/bench/gateway/pipe.ts', `${pipePort}`, `${port}`]);
+  const subjects = [
+    { name: 'gateway', child: gateway, port: gatewayPort, path: '/web/', costs: [] as number[] },
+    { name: 'plain pipe', child: pipe, port: pipePort, path: '/', costs: [] as number[] },
+  ];
+  for (const subject of subjects) await send(subject.port, subject.path, calls);
+  for (let round = 0; round < rounds; round++) {
+    for (const { child, costs, path, port: to } of subjects) {
+      const before = usedSeconds(child);
+      await send(to, path, calls);
+      costs.push(((usedSeconds(child) - before) / calls) * 1e6);
+    }
+  }
+  const [ours = 0, plain = 0] = subjects.map(({ costs }) => median(costs));
+  for (const { costs, name } of subjects) process.stdout.write(`${name}: ${median(costs).toFixed(0)} µs a call\n`);
+  process.stdout.write(`the gateway takes ${(ours / plain).toFixed(2)} times as much\n`);
+  gateway.kill();
+  pipe.kill();
+  client.close();
+  instance.close();
+  await registry.stop();
+  rmSync(directory, { recursive: true, force: true });
+}
+
+await main();

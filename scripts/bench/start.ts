@@ -1,0 +1,155 @@
+// How soon a member serves, how long a command takes, and what idle members cost; `--help` says how to call it.
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import {
+  commandOf,
+  endsWithUs,
+  launcher,
+  planMembers,
+  ProcessCluster,
+} from '../../test/kit/processes/process-cluster.ts';
+import { readOptions, wholeOption } from '../command-line.ts';
+import { quantile, usageOf } from './cluster/member-figures.ts';
+
+const help = `Usage: npm run bench -- start [options]    (after npm run build)
+
+  --rounds N      starts and commands of each build, in turn (default 9)
+  --idle N        seconds from the start of idle members until they are measured, for 20 s; 0: not at all (default 85)
+  --against PATH  the checkout of another build, or an executable, measured in turn with this one
+`;
+
+const idleSeconds = 20;
+const startMsMax = 60_000;
+
+const { values } = readOptions({
+  options: {
+    rounds: { type: 'string', default: '9' },
+    idle: { type: 'string', default: '85' },
+    against: { type: 'string' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+interface Build {
+  readonly name: string;
+  readonly launcher: string;
+  readonly startMs: number[];
+  readonly commandMs: number[];
+}
+
+interface Running {
+  readonly child: ChildProcess;
+  readonly client: string;
+  readonly ms: number;
+}
+
+/** With it each process of Node 20 reads some hundred certificates before its first line. */
+delete process.env['NODE_EXTRA_CA_CERTS'];
+
+async function serves(http: string): Promise<boolean> {
+  return fetch(`http://${http}/healthz`).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+}
+
+/** `rollcall dev` with an empty directory, until /healthz says 200. */
+async function start({ launcher: program }: Build): Promise<Running> {
+  const startMs = performance.now();
+  const command = commandOf(program, ['--output', 'json', 'dev', '--port', '0']);
+  const child = spawn(...command, { stdio: ['ignore', 'pipe', 'inherit'] });
+  endsWithUs(child);
+  const [said] = (await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])) as [unknown];
+  const [, client = '', http = ''] = /"server":"([^"]+)","http":"([^"]+)"/.exec(String(said)) ?? [];
+  while (!(await serves(http))) {
+    if (performance.now() - startMs > startMsMax) throw new Error(`${program} does not serve: ${String(said)}`);
+    await pause(3);
+  }
+  return { child, client, ms: performance.now() - startMs };
+}
+
+async function end({ child }: Running): Promise<void> {
+  const gone = once(child, 'exit');
+  child.kill('SIGTERM');
+  await gone;
+}
+
+function command({ launcher: program }: Build, server: string): number {
+  const startMs = performance.now();
+  const run = spawnSync(...commandOf(program, ['--server', server, 'discover', 'web']), { encoding: 'utf8' });
+  if (run.status !== 3) throw new Error(run.stderr);
+  return performance.now() - startMs;
+}
+
+/** Percent of a core that each of these processes takes from now on. */
+async function idleCost(pids: readonly number[]): Promise<string> {
+  const before = pids.map((pid) => usageOf(pid).cpuMs);
+  await pause(idleSeconds * 1_000);
+  return pids.map((pid, i) => ((usageOf(pid).cpuMs - (before[i] ?? 0)) / idleSeconds / 10).toFixed(1)).join(', ');
+}
+
+/** One member alone and three together, of all builds at the same time. */
+async function measureIdle(builds: readonly Build[], afterSeconds: number): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-idle-'));
+  const clusters: ProcessCluster[] = [];
+  const alone: Running[] = [];
+  try {
+    for (const build of builds) {
+      alone.push(await start(build));
+      const members = await planMembers(3);
+      const cluster = new ProcessCluster({ directory: join(directory, build.name), members, launcher: build.launcher });
+      clusters.push(cluster);
+      cluster.startAll();
+      await cluster.leader(startMsMax);
+    }
+    await pause(afterSeconds * 1_000);
+    const pidsOf = (cluster: ProcessCluster | undefined): number[] =>
+      cluster?.members.map(({ id }) => cluster.pidOf(id) ?? 0) ?? [];
+    const costs = builds.map(async ({ name }, i) => {
+      const [one, three] = await Promise.all([idleCost([alone[i]?.child.pid ?? 0]), idleCost(pidsOf(clusters[i]))]);
+      say(`${name}: idle: one member ${one} % of a core; three members ${three} %`);
+    });
+    await Promise.all(costs);
+  } finally {
+    await Promise.all([...alone.map(end), ...clusters.map((cluster) => cluster.stop())]);
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function spread(each: readonly number[]): string {
+  const [least, median, most] = [0, 0.5, 1].map((share) => Math.round(quantile(each, share)));
+  return `median ${median} ms (${least} to ${most})`;
+}
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+async function main(): Promise<void> {
+  if (values.help) return say(help.trimEnd());
+  const rounds = wholeOption('rounds', values.rounds);
+  const afterSeconds = wholeOption('idle', values.idle);
+  const builds: Build[] = [{ name: 'this build', launcher, startMs: [], commandMs: [] }];
+  if (values.against !== undefined) {
+    const other = resolve(values.against, statSync(values.against).isFile() ? '' : 'dist/cli/launcher.cjs');
+    builds.unshift({ name: 'the other', launcher: other, startMs: [], commandMs: [] });
+  }
+  for (let round = 0; round < rounds; round++) {
+    for (const build of builds) {
+      const running = await start(build);
+      build.startMs.push(running.ms);
+      build.commandMs.push(command(build, running.client));
+      await end(running);
+    }
+  }
+  for (const { name, startMs, commandMs } of rounds > 0 ? builds : []) {
+    say(`${name}: serves after ${spread(startMs)}; discover takes ${spread(commandMs)}`);
+  }
+  if (afterSeconds > 0) await measureIdle(builds, afterSeconds);
+}
+
+await main();

@@ -1,0 +1,124 @@
+// Measures a sync between three members and three servers of Consul. `--help` says how to call it.
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { RollcallClient } from '../../src/client/client.ts';
+import { statusIn, syncNamespace } from '../../src/format/sync-status.ts';
+import {
+  endsWithUs,
+  launcher,
+  planMembers,
+  ProcessCluster,
+  waitFor,
+} from '../../test/kit/processes/process-cluster.ts';
+import { readOptions, wholeOption } from '../command-line.ts';
+import { startConsul } from './consul/servers.ts';
+import { usageOf } from './cluster/member-figures.ts';
+
+const help = `Usage: npm run bench -- sync --consul FILE [options]    (Linux; after npm run build)
+
+  --consul FILE     the program of a Consul server
+  --services N      on each side, with 20 instances each (default 1000)
+`;
+
+const { values } = readOptions({
+  options: {
+    consul: { type: 'string' },
+    services: { type: 'string', default: '1000' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+const perService = 20;
+/** Two readings of the target. */
+const quietMs = 120_000;
+const copyMsMax = 900_000;
+
+interface Sides {
+  readonly client: RollcallClient;
+  readonly servers: string;
+  readonly url: string;
+  readonly directory: string;
+}
+
+async function addThere({ url }: Sides, service: string, ids: readonly number[]): Promise<void> {
+  const node = { Node: `node-${service}`, Address: '10.0.0.1' };
+  const instances = ids.map((id) => ({ ID: `${service}-${id}`, Service: service, Port: 8_000 + id, Tags: ['v1'] }));
+  const steps = [
+    { Node: { Verb: 'set', Node: node } },
+    ...instances.map((each) => ({ Service: { Verb: 'set', Node: node.Node, Service: each } })),
+  ];
+  const answer = await fetch(`${url}/v1/txn`, { method: 'PUT', body: JSON.stringify(steps) });
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(text);
+}
+
+async function addHere({ client }: Sides, service: string, ids: readonly number[]): Promise<void> {
+  const instances = ids.map((id) => {
+    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.2', port: 8_000 + id }];
+    return { service, id: `${service}-${id}`, endpoints, tags: ['v1'] };
+  });
+  await client.batchRegister({ instances, lifetime: { persistent: true } });
+}
+
+async function measure(sides: Sides, direction: 'import' | 'export', services: number): Promise<string> {
+  const { client, directory, servers, url } = sides;
+  const add = direction === 'import' ? addThere : addHere;
+  const ids = Array.from({ length: perService }, (_, i) => i);
+  for (let i = 0; i < services; i++) await add(sides, `${direction}-${i}`, ids);
+  const file = join(directory, `${direction}.yaml`);
+  writeFileSync(
+    file,
+    JSON.stringify({ registries: { [direction]: { kind: 'consul', url, [direction]: [`${direction}-*`] } } }),
+  );
+  const seconds = async (what: string, isDone: () => Promise<boolean>): Promise<string> => {
+    const beganMs = performance.now();
+    await waitFor(what, copyMsMax, async () => (await isDone()) || undefined);
+    return `${((performance.now() - beganMs) / 1_000).toFixed(1)} s`;
+  };
+  const sync = spawn(process.execPath, [launcher, '--server', servers, 'sync', '--config', file], { stdio: 'ignore' });
+  endsWithUs(sync);
+  const first = await seconds('the first copy', async () => {
+    const { entry } = await client.config.get(direction, { namespace: syncNamespace });
+    return statusIn(direction, entry?.text ?? '')?.directions[0]?.copies === services * perService;
+  });
+  const before = usageOf(sync.pid ?? 0);
+  await pause(quietMs);
+  const after = usageOf(sync.pid ?? 0);
+  const service = `${direction}-0`;
+  await add(sides, service, [perService]);
+  const change = await seconds('the change', async () => {
+    const there = async (): Promise<unknown> => (await fetch(`${url}/v1/health/service/${service}`)).json();
+    const copies =
+      direction === 'import' ? (await client.discover({ service })).instances : ((await there()) as unknown[]);
+    return copies.length > perService;
+  });
+  sync.kill('SIGKILL');
+  const share = ((100 * (after.cpuMs - before.cpuMs)) / quietMs).toFixed(1);
+  return `| ${direction} | ${first} | ${change} | ${after.rssMib.toFixed(0)} MiB | ${share} % of a core |`;
+}
+
+async function main(program: string): Promise<void> {
+  const services = wholeOption('services', values.services);
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
+  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  const consul = await startConsul(program, join(directory, 'consul'));
+  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  try {
+    cluster.startAll();
+    await cluster.whole(60_000);
+    const sides = { client, directory, servers: cluster.clientAddresses.join(), url: consul.urls[0] ?? '' };
+    process.stdout.write('| | first copy | one change | memory | while nothing changes |\n|---|---|---|---|---|\n');
+    for (const direction of ['import', 'export'] as const)
+      process.stdout.write(`${await measure(sides, direction, services)}\n`);
+  } finally {
+    client.close();
+    await Promise.all([cluster.stop(), consul.stop()]);
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+if (values.help || values.consul === undefined) process.stdout.write(help);
+else await main(values.consul);

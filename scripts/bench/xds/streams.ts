@@ -1,0 +1,50 @@
+// A process with many xDS streams, for scripts/bench/xds.ts. It reads so little of a response that it costs little.
+import { connect } from 'node:http2';
+import { setPriority } from 'node:os';
+import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { textIn, typeUrls } from '../../../src/frontends/xds/messages.ts';
+
+// Real clients have machines of their own: these must not take the processor from the members.
+setPriority(19);
+const [address = '', count = ''] = process.argv.slice(2);
+const path = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
+const writer = new WireWriter();
+/** Of each stream: the last revision that it has received, and when, Unix ms. */
+const heard = Array.from({ length: Number(count) }, () => ({ revision: 0, atMs: 0 }));
+let responses = 0;
+
+function request(nonce: string): Buffer {
+  const message = writer.string(3, 'web@grpc').string(4, typeUrls.endpoint).string(5, nonce).finish();
+  return Buffer.concat([Buffer.of(0, 0, 0, 0, message.length), message]);
+}
+
+for (const own of heard) {
+  const stream = connect(`http://${address}`).request({
+    ':method': 'POST',
+    ':path': path,
+    'content-type': 'application/grpc',
+  });
+  let unread = Buffer.alloc(0);
+  stream.write(request(''));
+  stream.on('data', (bytes: Buffer) => {
+    unread = Buffer.concat([unread, bytes]);
+    // One response is under way at a time.
+    if (unread.length < 5 || unread.length < 5 + unread.readUInt32BE(1)) return;
+    const response = unread.subarray(5);
+    unread = Buffer.alloc(0);
+    Object.assign(own, { revision: Number(textIn(response, 1).split('/')[1]), atMs: Date.now() });
+    responses++;
+    stream.write(request(textIn(response, 5)));
+  });
+}
+
+// Says when the last stream had the revision that is asked for.
+process.on('message', (revision: number) => {
+  const timer = setInterval(() => {
+    if (heard.some((each) => each.revision < revision)) return;
+    clearInterval(timer);
+    process.send?.({ atMs: Math.max(...heard.map(({ atMs }) => atMs)), responses });
+    responses = 0;
+  }, 20);
+});
+process.on('disconnect', () => process.exit());

@@ -1,0 +1,28 @@
+// Sends a server of src/frontends/grpc/wire in this process right and damaged connections, one for each seed.
+import { readOptions, wholeOption } from '../command-line.ts';
+import { runWireCase } from '../../test/kit/fuzz/wire-case.ts';
+
+const help = `Usage: node --import tsx scripts/test/fuzz-wire.ts [options]
+
+  --minutes M    stop after so long (default 30)
+  --seed N       of the first connection (default 1)
+`;
+
+const { values } = readOptions({
+  options: {
+    minutes: { type: 'string', default: '30' },
+    seed: { type: 'string', default: '1' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+if (values.help) {
+  process.stdout.write(help);
+} else {
+  const first = wholeOption('seed', values.seed);
+  const endMs = performance.now() + wholeOption('minutes', values.minutes) * 60_000;
+  let seed = first;
+  while (performance.now() < endMs) await runWireCase(seed++);
+  const mib = Math.round(process.resourceUsage().maxRSS / 1_024);
+  process.stdout.write(`${seed - first} connections without a violation; at most ${mib} MiB of memory\n`);
+}

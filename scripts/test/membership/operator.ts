@@ -1,0 +1,140 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { isConverged, type Status, StatusAsker } from '../../../test/kit/processes/cluster-status.ts';
+import { launcher, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+
+const { MemberKind } = rollcall.v1;
+const joinMsMax = 120_000;
+const commandMsMax = 120_000;
+
+interface Member {
+  readonly id: string;
+  /** Where it serves clients. */
+  readonly address: string;
+  readonly isLearner: boolean;
+  readonly process: ChildProcess;
+}
+
+/**
+ * Types what a page says, as it is written, in a directory of its own: `rollcall serve` in a terminal of its own each
+ * time, everything else in one shell. Before it goes on in that shell it waits as the page asks, until all members that
+ * it has started belong to the cluster and follow. Whoever makes one calls `stop`.
+ */
+export class Operator {
+  readonly #directory: string;
+  readonly #members: Member[] = [];
+  readonly #status = new StatusAsker();
+  #exports = '';
+
+  /** @param root Of the repository, from which the configurations come. */
+  constructor(directory: string, root: string) {
+    this.#directory = directory;
+    symlinkSync(join(root, 'cluster-configs'), join(directory, 'cluster-configs'));
+    mkdirSync(join(directory, 'bin'));
+    symlinkSync(launcher, join(directory, 'bin/rollcall'));
+  }
+
+  /** Writes ID.yaml: a copy of the file of member d with its own id and directory, and ports from `clientPort` on. */
+  copyConfiguration(id: string, clientPort: number): void {
+    const copy = readFileSync(join(this.#directory, 'cluster-configs/joining/d.yaml'), 'utf8')
+      .replaceAll(/(: |\/)d$/gm, `$1${id}`)
+      .replaceAll(/:744(\d)/g, (_, offset: string) => `:${clientPort + Number(offset)}`);
+    writeFileSync(join(this.#directory, `${id}.yaml`), copy);
+  }
+
+  /** Where members that run serve clients. */
+  get addresses(): string[] {
+    return this.#running.map(({ address }) => address);
+  }
+
+  /** Carries out one line. Rejects where it fails, with what it said. */
+  async type(line: string): Promise<string> {
+    if (line.startsWith('rollcall serve ')) {
+      this.#serve(line);
+      return '';
+    }
+    if (line.startsWith('export ')) {
+      this.#exports += `${line}\n`;
+      return '';
+    }
+    if (line.startsWith('rollcall ')) await this.settled();
+    const options = { ...this.#options(), timeout: commandMsMax };
+    const child = spawn('bash', ['-c', this.#exports + line], { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+    const gone = once(child, 'exit') as Promise<[number | null]>;
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), gone]);
+    if (code !== 0) throw new Error(`"${line}" ended with ${code}: ${stderr.trim()}`);
+    return stdout;
+  }
+
+  /** Resolves with what a leader says once all members that run belong to its cluster as they were meant to. */
+  settled(): Promise<Status> {
+    const expected = this.#running.map(({ id, isLearner }) => `${id}${isLearner ? ' learner' : ''}`).join(', ');
+    return waitFor(`the members ${expected}`, joinMsMax, async () => {
+      const running = this.#running;
+      const statuses = await Promise.all(running.map(({ address }) => this.#status.ask(address)));
+      const leader = statuses.find((status) => status !== undefined && status.leaderId === status.memberId);
+      const follow = statuses.every((status) => status !== undefined && status.leaderId === leader?.memberId);
+      return leader !== undefined && follow && running.every((member) => isIn(leader, member)) ? leader : undefined;
+    });
+  }
+
+  /** Resolves once all members that run have the same; only sensible while nothing is written. */
+  async converged(): Promise<void> {
+    await waitFor('the same state on all members', joinMsMax, async () => {
+      const statuses = await Promise.all(this.#running.map(({ address }) => this.#status.ask(address)));
+      const answered = statuses.filter((status) => status !== undefined);
+      return answered.length === statuses.length && isConverged(answered) ? true : undefined;
+    });
+  }
+
+  /** The exit code of a member, once it has ended by itself. */
+  async endOf(id: string): Promise<number | null> {
+    const member = this.#members.find((one) => one.id === id);
+    if (member === undefined) throw new Error(`no member ${id} was started`);
+    await waitFor(`member ${id} to end`, joinMsMax, async () => (member.process.exitCode === null ? undefined : true));
+    return member.process.exitCode;
+  }
+
+  async stop(): Promise<void> {
+    this.#status.close();
+    await Promise.all(
+      this.#running.map(async ({ process: child }) => {
+        const gone = once(child, 'exit');
+        child.kill('SIGTERM');
+        const timer = setTimeout(() => child.kill('SIGKILL'), 10_000);
+        await gone;
+        clearTimeout(timer);
+      }),
+    );
+  }
+
+  get #running(): Member[] {
+    return this.#members.filter(({ process: { exitCode, signalCode } }) => exitCode === null && signalCode === null);
+  }
+
+  #serve(line: string): void {
+    const file = /--config (\S+)/.exec(line)?.[1] ?? '';
+    const configuration = readFileSync(join(this.#directory, file), 'utf8');
+    const id = /^memberId: (\S+)/m.exec(configuration)?.[1] ?? '';
+    const address = /^listen:[^]*?^ {2}client: (\S+)/m.exec(configuration)?.[1] ?? '';
+    const log = openSync(join(this.#directory, `${id}.log`), 'a');
+    // `exec`, so that a signal reaches the member and not its shell.
+    const child = spawn('bash', ['-c', `exec ${line}`], { ...this.#options(), stdio: ['ignore', log, log] });
+    closeSync(log);
+    this.#members.push({ id, address, isLearner: line.includes(' --learner'), process: child });
+  }
+
+  #options(): { readonly cwd: string; readonly env: NodeJS.ProcessEnv } {
+    const path = `${join(this.#directory, 'bin')}:${process.env['PATH'] ?? ''}`;
+    return { cwd: this.#directory, env: { ...process.env, PATH: path } };
+  }
+}
+
+function isIn(leader: Status, { id, isLearner }: Member): boolean {
+  const kind = leader.members.find(({ memberId }) => memberId === id)?.kind;
+  return kind === MemberKind.MEMBER_KIND_VOTER || (isLearner && kind === MemberKind.MEMBER_KIND_LEARNER);
+}

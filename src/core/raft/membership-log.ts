@@ -1,0 +1,106 @@
+import { assert, InvariantError, must } from '../../base/assert.ts';
+import { supportedLevels } from '../../base/feature-levels.ts';
+import type { Membership, MembershipCause } from './membership.ts';
+import {
+  checkFeatureLevel,
+  decodeMembershipEntry,
+  isFeatureLevelData,
+  isMembershipData,
+  isSystemData,
+} from './system-entries.ts';
+import type { Entry } from './types.ts';
+
+interface Held {
+  /** Of the entry that says it; where it came with the base, some index not above that. */
+  readonly index: number;
+  readonly membership: Membership;
+  /** Who has ordered it, where the entry says so. */
+  readonly cause: MembershipCause | undefined;
+}
+
+/**
+ * Every membership that the kept log says, that of its base first. The last one is in force: from the moment at which
+ * its entry is appended, committed or not, until one that follows is (thesis, section 4.1). What is cut off the log is
+ * forgotten with it, and the one before is in force again.
+ */
+export class MembershipLog {
+  /** Never empty; indexes rise. */
+  #held: Held[];
+
+  readonly #levelMax: number;
+
+  /**
+   * @param base Membership at the index where the kept log begins; `entries` are those of the kept log.
+   * @param levelMax The highest feature level that this build supports.
+   */
+  constructor(baseIndex: number, base: Membership, entries: readonly Entry[], levelMax: number = supportedLevels.max) {
+    this.#levelMax = levelMax;
+    this.#held = [{ index: baseIndex, membership: base, cause: undefined }];
+    this.append(entries);
+  }
+
+  get inForce(): Membership {
+    return this.#last.membership;
+  }
+
+  /** Index of the entry that says it; the base's or a lower one where it came with that. */
+  get index(): number {
+    return this.#last.index;
+  }
+
+  /** Who has ordered what is in force, where that is known. */
+  get cause(): MembershipCause | undefined {
+    return this.#last.cause;
+  }
+
+  /** As of an index of the kept log, its base included. */
+  at(index: number): Membership {
+    for (let at = this.#held.length - 1; at > 0; at--) {
+      const held = this.#held[at];
+      if (held !== undefined && held.index <= index) return held.membership;
+    }
+    return must(this.#held[0], 'membership at the base').membership;
+  }
+
+  /**
+   * Takes note of entries that were appended.
+   *
+   * @throws InvariantError for a system entry that cannot be read; StorageError 'refused' for a feature level that this
+   *   build does not support.
+   */
+  append(entries: readonly Entry[]): void {
+    for (const { index, data } of entries) {
+      if (!isSystemData(data)) continue;
+      if (isMembershipData(data)) {
+        assert(index > this.index, () => `membership at ${index} follows one at ${this.index}`);
+        this.#held.push({ index, ...decodeMembershipEntry(data) });
+      } else if (isFeatureLevelData(data)) {
+        checkFeatureLevel(data, this.#levelMax);
+      } else {
+        throw new InvariantError(
+          `entry ${index} is a system entry of kind ${data[0]}, which this version does not know`,
+        );
+      }
+    }
+  }
+
+  /** The log was cut behind `index`. */
+  cutTo(index: number): void {
+    while (this.#held.length > 1 && this.index > index) this.#held.pop();
+  }
+
+  /** The log begins behind `index` now. */
+  compactTo(index: number): void {
+    const kept = this.#held.findLastIndex((held) => held.index <= index);
+    if (kept > 0) this.#held = this.#held.slice(kept);
+  }
+
+  /** The log restarts at a snapshot. */
+  restartAt(index: number, membership: Membership): void {
+    this.#held = [{ index, membership, cause: undefined }];
+  }
+
+  get #last(): Held {
+    return must(this.#held.at(-1), 'membership in force');
+  }
+}

@@ -1,0 +1,229 @@
+import { assert, must } from '../../base/assert.ts';
+import { StorageError } from '../../base/errors.ts';
+import { configuredIdOf, rejoinedId } from '../../base/member-ids.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { MembershipRecord } from '../storage/log/entry-log.ts';
+import type { Identity } from '../storage/directory/directory-identity.ts';
+import type { FormState, PeerAddress } from '../transport/types.ts';
+import type { MemberReplicaOptions } from './member-options.ts';
+import { stillAwaited } from './membership/awaited-members.ts';
+import { clusterGone, form, type FormingOptions, formStateOf } from './membership/forming.ts';
+import { isIdUsed, joinCluster, type JoinOptions, knowsNobody } from './membership/joining.ts';
+import { inOrder, takeIdentity } from './membership/own-identity.ts';
+import { hasRejoined } from './membership/rejoining.ts';
+import { recover, type Recovered } from './recovery.ts';
+
+/** Prepares a member to serve: takes its identity, finds its place in a cluster, and recovers its disk. */
+export class Bootstrap {
+  identity: Identity | undefined;
+  recovered: Recovered | undefined;
+  /** What the member waits for; '' for nothing. */
+  waitingFor = '';
+  /** The members that may call a joining member before its log names any. */
+  sponsors: readonly PeerAddress[] = [];
+  membership: MembershipRecord | undefined;
+  #replaces: string | undefined;
+  #expected: readonly MemberId[] = [];
+  readonly #options: MemberReplicaOptions;
+  readonly #stopAsked: Promise<void>;
+  readonly #isOver: () => boolean;
+  /** It looks for a running cluster, and never forms one. */
+  #joins: boolean;
+
+  /** @param isOver True once the member serves or stops. */
+  constructor(options: MemberReplicaOptions, stopAsked: Promise<void>, isOver: () => boolean) {
+    this.#options = options;
+    this.#stopAsked = stopAsked;
+    this.#isOver = isOver;
+    this.#joins = options.join !== undefined;
+  }
+
+  /** As its data directory says, once that was read: see `rejoinedId`. */
+  get memberId(): MemberId {
+    return this.identity?.memberId ?? this.#options.memberId;
+  }
+
+  /** Resolves with false if the member was stopped meanwhile. */
+  async run(onListening: (peerPort: number) => void): Promise<boolean> {
+    this.identity = await takeIdentity(this.#options);
+    this.#replaces = await this.#options.storage.replaces.read();
+    if (this.#replaces !== undefined) {
+      this.#expected = (await this.#options.storage.awaitedMembers.read())?.match(/\S+/g) ?? [];
+    }
+    // First, since a formed member that listens before it knows its members would report that it has none.
+    if (this.identity.phase === 'formed') await this.#recover();
+    if (this.#isOver()) return false;
+    this.#tellForm();
+    onListening(await this.#options.consensus.listen());
+    if (!(await this.#takePlace()) || this.#isOver()) return false;
+    if (this.recovered === undefined) await this.#recover();
+    return !this.#isOver();
+  }
+
+  /** Voters that have not joined since the cluster was restored on this member. */
+  get awaitedMembers(): readonly MemberId[] {
+    return this.membership === undefined ? [] : stillAwaited(this.#expected, this.membership);
+  }
+
+  membershipChanged(membership: MembershipRecord): void {
+    this.membership = membership;
+    this.#tellForm();
+    if (this.#expected.length === 0 || this.awaitedMembers.length > 0) return;
+    // The restore is complete. A cluster that shrinks later must not wait for these members again.
+    this.#expected = [];
+    this.#options.storage.awaitedMembers.clear().catch((error: unknown) => this.#options.observer.fatal(error));
+  }
+
+  /** Resolves with false if the member was stopped meanwhile. */
+  async #takePlace(): Promise<boolean> {
+    const { join, rejoin } = this.#options;
+    if (this.recovered !== undefined && this.recovered.consensus.membership.voters.length > 0) return true;
+    if (join !== undefined) return this.#join(join);
+    if (this.recovered === undefined) return this.#form();
+    if (rejoin !== undefined) return this.#join(rejoin);
+    throw knowsNobody(must(this.identity, 'identity of a member'));
+  }
+
+  /** @param stopped Resolves when the member no longer waits to join. */
+  async #join(join: JoinOptions, stopped: Promise<void> = this.#stopAsked): Promise<boolean> {
+    const { consensus, observer, rejoin, storage } = this.#options;
+    const own = must(this.identity, 'identity of a member');
+    const returns = hasRejoined(own.memberId);
+    const why = returns ? ` as ${own.memberId}, since the directory of ${configuredIdOf(own.memberId)} is lost` : '';
+    this.waitingFor = `the cluster to take it in${why}`;
+    const joined = await joinCluster(own, {
+      join,
+      peerAddress: this.ownAddress,
+      identityFile: storage.identity,
+      consensus,
+      stopped,
+    }).catch((error: unknown) => {
+      if (rejoin === undefined || returns || !isIdUsed(error)) throw error;
+      return 'lost' as const;
+    });
+    if (joined === 'lost') return this.#rejoin();
+    if (joined === undefined) return false;
+    this.identity = joined.identity;
+    this.sponsors = joined.sponsors;
+    this.waitingFor = '';
+    observer.event({ kind: 'joined', clusterId: joined.identity.clusterId });
+    return true;
+  }
+
+  /** The directory that the cluster knows is lost, so this member joins again under a new id. */
+  async #rejoin(): Promise<boolean> {
+    const { join, observer, rejoin } = this.#options;
+    const own = must(this.identity, 'identity of a member');
+    const memberId = rejoinedId(own.memberId, own.directoryId);
+    observer.event({ kind: 'rejoins', lost: own.memberId, memberId });
+    this.identity = { ...own, memberId };
+    this.#joins = true;
+    this.#tellForm();
+    const gone = join === undefined ? [clusterGone(this.#formingOptions(), own)] : [];
+    const stopped = Promise.race([this.#stopAsked, ...gone]);
+    if (await this.#join(must(rejoin, 'way into the cluster again'), stopped)) return true;
+    if (this.#isOver()) return false;
+    this.identity = own;
+    this.#joins = false;
+    this.#tellForm();
+    return this.#form();
+  }
+
+  /** The other members were lost with the former cluster: they join the restored one by themselves. */
+  async #joinRestored(): Promise<boolean> {
+    this.#joins = true;
+    this.#tellForm();
+    return this.#join(must(this.#options.joinRestored, 'way into a restored cluster'));
+  }
+
+  async #form(): Promise<boolean> {
+    const formed = await form(this.#formingOptions());
+    if (formed === undefined) return false;
+    if (formed === 'lost') return this.#rejoin();
+    if (formed === 'restored') return this.#joinRestored();
+    this.identity = formed.identity;
+    this.waitingFor = '';
+    this.#options.observer.event({ kind: 'formed', clusterId: formed.identity.clusterId });
+    return true;
+  }
+
+  #formingOptions(): FormingOptions {
+    const { clock, consensus, initialMembers, joinRestored, levels, observer, random, rejoin, storage } = this.#options;
+    return {
+      identityFile: storage.identity,
+      consensus,
+      clock,
+      random,
+      initialMembers: inOrder(initialMembers),
+      prepare: (membership) => {
+        // First: once the identity says formed, other members read the membership.
+        this.membership = membership;
+        this.#tellForm();
+        return consensus.create(membership);
+      },
+      onChanged: () => this.#tellForm(),
+      onWaiting: (waitingFor) => {
+        this.waitingFor = waitingFor;
+        observer.event({ kind: 'forming', waitingFor });
+      },
+      levels,
+      isStopping: this.#isOver,
+      rejoins: rejoin !== undefined,
+      joinsRestored: joinRestored !== undefined,
+    };
+  }
+
+  async #recover(): Promise<void> {
+    const { clock, consensus, createState, observer, storage } = this.#options;
+    const startMs = clock.monotonicMs();
+    this.waitingFor = 'its data directory to be read';
+    // A large state takes longer to load than a stop may take.
+    const stopped = new StorageError('refused', 'state', 'the member stops');
+    const goOn = (): void => {
+      if (this.#isOver()) throw stopped;
+    };
+    const recovered = await recover(this.memberId, storage, consensus, createState, goOn).catch((error: unknown) => {
+      if (error !== stopped) throw error;
+    });
+    if (recovered === undefined) return;
+    this.recovered = recovered;
+    const { boot, damage, entries, lastIndex, membership, repaired, torn } = recovered.consensus;
+    this.membership = membership;
+    const { index, revision } = recovered.state.position;
+    observer.event({
+      kind: 'recovered',
+      boot,
+      index,
+      revision,
+      entries,
+      ms: clock.monotonicMs() - startMs,
+      threads: recovered.threads ?? 1,
+      torn: torn === undefined ? '' : `${torn.file} at byte ${torn.offset}`,
+    });
+    if (repaired !== undefined) observer.event({ kind: 'record-mended', problem: repaired });
+    if (damage !== undefined) observer.event({ kind: 'log-damaged', lastIndex, problem: damage });
+    const { lost, rebuilt } = recovered;
+    if (rebuilt !== undefined) observer.event({ kind: 'record-mended', problem: rebuilt });
+    if (lost !== undefined) observer.event({ kind: 'state-lost', from: lost.from, problem: lost.problem });
+    this.waitingFor = '';
+  }
+
+  /** '' if it is not configured. */
+  get ownAddress(): string {
+    const { initialMembers, memberId, peerAddress } = this.#options;
+    return peerAddress ?? initialMembers.find(({ id }) => id === memberId)?.peerAddress ?? '';
+  }
+
+  #tellForm(): void {
+    this.#options.consensus.setFormState(this.formState());
+  }
+
+  formState(): FormState {
+    assert(this.identity !== undefined, 'a listening member has an identity');
+    const { levels, storage } = this.#options;
+    const identity = this.#joins ? this.identity : (storage.identity.current ?? this.identity);
+    const state = formStateOf(identity, this.membership, levels, this.#replaces);
+    // Others must not take this member for one that waits to form a cluster.
+    return this.#joins && state.phase === 'empty' ? { ...state, phase: 'joining' } : state;
+  }
+}

@@ -1,0 +1,193 @@
+import { unreachable } from '../../../base/assert.ts';
+import { bytesOf } from './byte-batch.ts';
+import {
+  beatTicks,
+  carryOut,
+  type ConsensusAsk,
+  type ConsensusTell,
+  packForwarded,
+  packTurn,
+  type ServingAsk,
+  type ServingTell,
+  type ToldEvent,
+  unpackForwarded,
+} from './consensus-messages.ts';
+import type { ConsensusEvents, ConsensusPort, ConsensusStatus } from './consensus-port.ts';
+import { onlyAccepts } from './consensus-turn.ts';
+import { toPlainError } from './plain-error.ts';
+import { type Endpoint, ThreadLink } from './thread-link.ts';
+
+export interface ConsensusHostOptions {
+  readonly endpoint: Endpoint;
+  /** The consensus side on this thread. */
+  readonly consensus: ConsensusPort;
+  /** A leader gives up after so many ticks without a sign of the serving side: its clients would wait for ever. */
+  readonly servingSilenceTicksMax: number;
+}
+
+/**
+ * Ticks between two status messages while nothing is committed. These are the only messages between idle threads. They
+ * must be frequent, since some orders wait only a few ticks for other members to be heard.
+ */
+const statusTicks = 2;
+
+/** Connects the consensus side on this thread to the serving side on another one. */
+export class ConsensusHost {
+  readonly #options: ConsensusHostOptions;
+  readonly #consensus: ConsensusPort;
+  readonly #link: ThreadLink<ServingAsk, ServingTell, ConsensusAsk, ConsensusTell>;
+  #started = false;
+  #eligible = true;
+  /** Ticks since the last `beat` of the serving side. */
+  #silentTicks = 0;
+  #toldDurableIndex = 0;
+  #toldKeptBytes = 0;
+  #toldCommit: number | undefined;
+  #ticksToStatus = 0;
+
+  constructor(options: ConsensusHostOptions) {
+    this.#options = options;
+    this.#consensus = options.consensus;
+    this.#link = new ThreadLink({
+      endpoint: options.endpoint,
+      onTells: (tells, bytes) => {
+        for (const tell of tells) this.#told(tell, bytes);
+      },
+      onAsk: (ask) => this.#asked(ask),
+      onFatal: (error) => this.#fatal(error),
+    });
+    options.consensus.attach(this.#events());
+  }
+
+  /** For metrics: how long a durable write took. */
+  tellDiskWrite(path: string, bytes: number, ms: number): void {
+    this.#link.tellLater(() => ({ kind: 'disk-write', path, bytes, ms }));
+  }
+
+  #events(): ConsensusEvents {
+    const link = this.#link;
+    const telling = <Event extends ToldEvent>(kind: Event): ConsensusEvents[Event] => {
+      const tell = (...args: readonly unknown[]): void => link.tell(() => ({ kind, args }) as ServingTell);
+      return tell as ConsensusEvents[Event];
+    };
+    return {
+      onTurn: (turn) => {
+        this.#tellFacts();
+        if (turn.softState !== undefined) this.#tellStatus();
+        link[onlyAccepts(turn) ? 'tellLater' : 'tell']((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
+      },
+      onTick: (stalled) => this.#ticked(stalled),
+      // The consensus side handles its own stalls.
+      onStall: () => undefined,
+      onStateReplaced: telling('onStateReplaced'),
+      activateSnapshot: async (base) => {
+        const membership = await link.ask({ kind: 'activateSnapshot', args: [base] });
+        return membership as Awaited<ReturnType<ConsensusEvents['activateSnapshot']>>;
+      },
+      onSnapshotDurable: (base) => {
+        this.#tellFacts();
+        link.tell(() => ({ kind: 'onSnapshotDurable', args: [base] }));
+      },
+      onForwarded: (from, boot, forwarded) => {
+        link.tell((bytes) => ({ kind: 'forwarded', from, boot, forwarded: packForwarded(forwarded, bytes) }));
+      },
+      onConnected: telling('onConnected'),
+      onUnreachable: telling('onUnreachable'),
+      onSuspected: telling('onSuspected'),
+      onRemoved: telling('onRemoved'),
+      // On this thread, `forward` returns false instead.
+      onUnsent: () => undefined,
+      onSnapshot: async ({ body, ...incoming }) => {
+        const source = link.offer(body);
+        try {
+          return (await link.ask({ kind: 'snapshot', incoming, source })) as number;
+        } finally {
+          link.withdraw(source);
+        }
+      },
+      onLate: (...args) => link.tellLater(() => ({ kind: 'onLate', args })),
+      onFatal: (error) => this.#fatal(error),
+    };
+  }
+
+  #ticked(stalled: boolean): void {
+    const wasSilent = this.#servingSilent;
+    this.#silentTicks++;
+    if (this.#servingSilent && !wasSilent) this.#consensus.setEligible(false);
+    this.#tellFacts();
+    this.#ticksToStatus--;
+    const status = this.#consensus.status();
+    if (this.#ticksToStatus <= 0 || status.core?.commit !== this.#toldCommit) this.#tellStatus(status);
+    this.#link.tell(() => ({ kind: 'tick', stalled }));
+  }
+
+  /**
+   * Call it before any message about entries: the serving side must never take an entry for durable that no longer is.
+   */
+  #tellFacts(): void {
+    const { durableIndex, keptBytes } = this.#consensus;
+    if (durableIndex === this.#toldDurableIndex && keptBytes === this.#toldKeptBytes) return;
+    this.#toldDurableIndex = durableIndex;
+    this.#toldKeptBytes = keptBytes;
+    this.#link.tellLater(() => ({ kind: 'facts', durableIndex, keptBytes }));
+  }
+
+  #tellStatus({ core, logBytes, peers } = this.#consensus.status()): void {
+    this.#toldCommit = core?.commit;
+    this.#ticksToStatus = statusTicks;
+    const json = JSON.stringify({ core, logBytes, peers } satisfies ConsensusStatus);
+    const connected = peers.filter((peer) => peer.connected).map(({ memberId }) => memberId);
+    this.#link.tell(() => ({ kind: 'status', json, connected }));
+  }
+
+  #told(tell: ConsensusTell, bytes: ArrayBuffer): void {
+    const consensus = this.#consensus;
+    if ('args' in tell) {
+      if (tell.kind === 'start') this.#started = true;
+      if (tell.kind !== 'setEligible') return void carryOut(consensus, tell);
+      [this.#eligible] = tell.args;
+      return consensus.setEligible(this.#eligible && !this.#servingSilent);
+    }
+    switch (tell.kind) {
+      case 'propose':
+        return consensus.propose(tell.id, bytesOf(bytes, tell.data));
+      case 'forward': {
+        const { to, boot } = tell;
+        if (consensus.forward(to, boot, unpackForwarded(tell.forwarded, bytes))) return;
+        // Lost answers need no report: the peer asks again, or the question was from an earlier start.
+        if (tell.forwarded.some(({ answer }) => !answer)) this.#link.tell(() => ({ kind: 'onUnsent', args: [to] }));
+        return;
+      }
+      case 'beat':
+        return this.#beat();
+      default:
+        return unreachable(tell);
+    }
+  }
+
+  get #servingSilent(): boolean {
+    return this.#silentTicks >= this.#options.servingSilenceTicksMax + beatTicks;
+  }
+
+  #beat(): void {
+    const wasSilent = this.#servingSilent;
+    this.#silentTicks = 0;
+    if (wasSilent) this.#consensus.setEligible(this.#eligible);
+  }
+
+  async #asked(ask: ConsensusAsk): Promise<unknown> {
+    const consensus = this.#consensus;
+    if (ask.kind === 'send-snapshot') {
+      return consensus.sendSnapshot(ask.to, ask.term, ask.base, this.#link.body(ask.source));
+    }
+    const answer = await carryOut(consensus, ask);
+    if (ask.kind === 'settle' && this.#started) this.#tellFacts();
+    return answer;
+  }
+
+  #fatal(error: unknown): void {
+    this.#consensus.halt();
+    this.#link.tell(() => ({ kind: 'fatal', error: toPlainError(error) }));
+    this.#link.flush();
+  }
+}

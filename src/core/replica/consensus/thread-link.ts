@@ -1,0 +1,206 @@
+import { assert, must, unreachable } from '../../../base/assert.ts';
+import { ByteBatch } from './byte-batch.ts';
+import { fromPlainError, type PlainError, toPlainError } from './plain-error.ts';
+
+/** One end of a channel that carries cloned messages between threads, in order. */
+export interface Endpoint {
+  /** The receiver owns the buffers afterwards. */
+  post(message: unknown, transfer: readonly ArrayBuffer[]): void;
+  /** Messages arrive from now on, but never during a call of `post`. Once. */
+  onMessage(listener: (message: unknown) => void): void;
+  close(): void;
+}
+
+type Packet<Ask, Tell> =
+  | { readonly kind: 'tells'; readonly tells: readonly Tell[]; readonly bytes?: ArrayBuffer }
+  | { readonly kind: 'ask'; readonly id: number; readonly ask: Ask }
+  | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
+  | { readonly kind: 'failure'; readonly id: number; readonly error: PlainError }
+  /** Requests the next piece of an offered body. The answer is bytes, or undefined at the end. */
+  | { readonly kind: 'pull'; readonly id: number; readonly source: number }
+  | { readonly kind: 'drop'; readonly source: number };
+
+export interface ThreadLinkOptions<AskIn, TellIn> {
+  readonly endpoint: Endpoint;
+  /** `bytes`: the buffer to which the ranges in the tells refer. The receiver owns it. */
+  readonly onTells: (tells: readonly TellIn[], bytes: ArrayBuffer) => void;
+  readonly onAsk: (ask: AskIn) => Promise<unknown>;
+  /** A handler threw an error: an invariant is broken. */
+  readonly onFatal: (error: unknown) => void;
+}
+
+const noBytes = new ArrayBuffer(0);
+
+interface Pending {
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/**
+ * Connects the two sides of a member on two threads. It carries one-way messages in one batch a turn, questions with
+ * one answer each, and bodies that the receiver reads piece by piece. Everything stays in order.
+ */
+export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
+  readonly #options: ThreadLinkOptions<AskIn, TellIn>;
+  readonly #bytes = new ByteBatch();
+  #tells: TellOut[] = [];
+  readonly #pending = new Map<number, Pending>();
+  readonly #offered = new Map<number, AsyncIterator<Uint8Array>>();
+  #flushDue = false;
+  #nextId = 1;
+  #closed = false;
+
+  constructor(options: ThreadLinkOptions<AskIn, TellIn>) {
+    this.#options = options;
+    options.endpoint.onMessage((message) => {
+      // Both sides are from the same build, so the message comes from this class.
+      if (!this.#closed) this.#received(message as Packet<AskIn, TellIn>);
+    });
+  }
+
+  /** Sends a message at the end of the present microtask, together with others. */
+  tell(make: (bytes: ByteBatch) => TellOut): void {
+    if (this.#closed) return;
+    this.tellLater(make);
+    if (this.#flushDue) return;
+    this.#flushDue = true;
+    queueMicrotask(() => this.flush());
+  }
+
+  /** Sends the message together with the next one, since each batch wakes the other thread. */
+  tellLater(make: (bytes: ByteBatch) => TellOut): void {
+    if (!this.#closed) this.#tells.push(make(this.#bytes));
+  }
+
+  /** Sends waiting messages at once. */
+  flush(): void {
+    this.#flushDue = false;
+    if (this.#tells.length === 0 || this.#closed) return;
+    const tells = this.#tells;
+    this.#tells = [];
+    // Most batches have no bytes, and even an empty buffer takes time to transfer.
+    if (this.#bytes.isEmpty) return this.#post({ kind: 'tells', tells }, []);
+    const bytes = this.#bytes.finish();
+    this.#post({ kind: 'tells', tells, bytes }, [bytes]);
+  }
+
+  /** Rejects with the error of the other side, or with an Error once the link is closed. */
+  ask(ask: AskOut): Promise<unknown> {
+    return this.#asked((id) => ({ kind: 'ask', id, ask }));
+  }
+
+  /** Offers a body to the other side. Returns the number by which it can be read. */
+  offer(body: AsyncIterable<Uint8Array>): number {
+    const source = this.#nextId++;
+    this.#offered.set(source, body[Symbol.asyncIterator]());
+    return source;
+  }
+
+  /** The other side no longer needs the body. Does nothing if it has read everything. */
+  withdraw(source: number): void {
+    this.#drop(source);
+  }
+
+  /** Reads a body that the other side has offered. Once. If the reader stops early, the other side drops the body. */
+  async *body(source: number): AsyncGenerator<Uint8Array, void, undefined> {
+    let open = true;
+    try {
+      for (;;) {
+        const piece = (await this.#asked((id) => ({ kind: 'pull', id, source }))) as ArrayBuffer | undefined;
+        if (piece === undefined) break;
+        yield new Uint8Array(piece);
+      }
+      open = false;
+    } finally {
+      if (open) this.#post({ kind: 'drop', source }, []);
+    }
+  }
+
+  /** Ends all communication. Open questions reject with `error`. */
+  close(error: Error = new Error('the other thread is gone')): void {
+    if (this.#closed) return;
+    this.flush();
+    this.#closed = true;
+    for (const pending of this.#pending.values()) pending.reject(error);
+    this.#pending.clear();
+    this.#options.endpoint.close();
+  }
+
+  #asked(packet: (id: number) => Packet<AskOut, TellOut>): Promise<unknown> {
+    if (this.#closed) return Promise.reject(new Error('the other thread is gone'));
+    const id = this.#nextId++;
+    return new Promise((resolve, reject) => {
+      this.#pending.set(id, { resolve, reject });
+      this.#post(packet(id), []);
+    });
+  }
+
+  #post(packet: Packet<AskOut, TellOut>, transfer: readonly ArrayBuffer[]): void {
+    if (this.#closed) return;
+    // Earlier messages go first.
+    if (packet.kind !== 'tells') this.flush();
+    this.#options.endpoint.post(packet, transfer);
+  }
+
+  #received(packet: Packet<AskIn, TellIn>): void {
+    try {
+      this.#handle(packet);
+    } catch (error) {
+      this.#options.onFatal(error);
+    }
+  }
+
+  #handle(packet: Packet<AskIn, TellIn>): void {
+    switch (packet.kind) {
+      case 'tells':
+        return this.#options.onTells(packet.tells, packet.bytes ?? noBytes);
+      case 'ask':
+        return this.#answer(packet.id, this.#options.onAsk(packet.ask), () => []);
+      case 'pull':
+        return this.#answer(packet.id, this.#nextPiece(packet.source), (piece) => (piece === undefined ? [] : [piece]));
+      case 'answer':
+        return this.#taken(packet.id)?.resolve(packet.value);
+      case 'failure':
+        return this.#taken(packet.id)?.reject(fromPlainError(packet.error));
+      case 'drop':
+        return this.#drop(packet.source);
+      default:
+        return unreachable(packet);
+    }
+  }
+
+  #answer<T>(id: number, work: Promise<T>, transfer: (value: T) => readonly ArrayBuffer[]): void {
+    work.then(
+      (value) => this.#post({ kind: 'answer', id, value }, transfer(value)),
+      (error: unknown) => this.#post({ kind: 'failure', id, error: toPlainError(error) }, []),
+    );
+  }
+
+  #taken(id: number): Pending | undefined {
+    const pending = this.#pending.get(id);
+    assert(pending !== undefined || this.#closed, () => `answer to a question ${id} that was not asked`);
+    this.#pending.delete(id);
+    return pending;
+  }
+
+  async #nextPiece(source: number): Promise<ArrayBuffer | undefined> {
+    const iterator = must(this.#offered.get(source), `body ${source}`);
+    try {
+      const piece = await iterator.next();
+      // A copy, since the piece may be a view of a buffer in use.
+      if (piece.done !== true) return new Uint8Array(piece.value).buffer;
+    } catch (error) {
+      this.#offered.delete(source);
+      throw error;
+    }
+    this.#offered.delete(source);
+    return undefined;
+  }
+
+  #drop(source: number): void {
+    const iterator = this.#offered.get(source);
+    this.#offered.delete(source);
+    // Nobody waits for the source of an abandoned body.
+    iterator?.return?.().catch(() => undefined);
+  }
+}

@@ -1,0 +1,130 @@
+// The fast way from a clean stop to the next start: see "The flat file" in docs/architecture/storage.md.
+import type { Clock } from '../../base/clock.ts';
+import { StorageError } from '../../base/errors.ts';
+import type { Registry } from '../state-machine/interfaces.ts';
+import { RunJoiner } from '../state-machine/persistence/run-joiner.ts';
+import { StateHash } from '../state-machine/persistence/state-hash.ts';
+import type { DiskSpace } from '../storage/disk/disk-space.ts';
+import { BlockPacker } from '../storage/state/flat-blocks.ts';
+import { loadState } from '../storage/state/state-loader.ts';
+import type { StateChange, StateSnapshot, StateStore } from '../storage/state/state-store.ts';
+
+/** A smaller state loads from LevelDB in a fraction of a second, so it gets no flat file. */
+export const flatBytesMin: number = 8 * 1_024 * 1_024;
+
+/** Of the check, between two batches, ms. */
+const pauseMsMax = 10;
+
+/** A state that came from the flat file, and that `checkFlat` has yet to compare with the store. */
+export interface Unchecked {
+  readonly store: StateStore;
+  /** The store as it was at the start. */
+  readonly snapshot: StateSnapshot;
+  /** Of the records in the flat file. */
+  readonly checksum: number;
+  /** Set by `checkFlat`. */
+  isVerified: boolean;
+}
+
+/**
+ * The index of the flat file, while it may be the only intact copy of `store`. Until then the file must not be
+ * overwritten, and the log after this index is needed.
+ */
+export function unverifiedIndex(unchecked: Unchecked | undefined, store: StateStore): number | undefined {
+  return unchecked?.store === store && !unchecked.isVerified ? unchecked.snapshot.mark.index : undefined;
+}
+
+/**
+ * Writes the flat file and closes the store, if the store has exactly this state and the disk has room. Never rejects:
+ * without the file, the next start is only slower.
+ */
+export async function leaveFlat(
+  state: Pick<Registry, 'heldRanges' | 'position' | 'stateHash' | 'storedBytes'>,
+  store: StateStore,
+  space: Pick<DiskSpace, 'read'>,
+  isLate: () => boolean,
+): Promise<void> {
+  const { index, stateHash } = store.mark;
+  if (store.closeWithFlat === undefined || state.storedBytes < flatBytesMin) return;
+  if (state.position.index !== index || state.stateHash() !== stateHash) return;
+  try {
+    const { freeBytes, limitBytes } = await space.read();
+    // The file must not make the disk nearly full. A small record, such as a lease, grows by about a third there.
+    if (freeBytes >= (state.storedBytes + limitBytes) * 1.5) await store.closeWithFlat(state.heldRanges(), isLate);
+  } catch {
+    // The caller closes the store, and hears of a failure to do so.
+  }
+}
+
+/** Loads the state from the flat file. Undefined: there is none, or it cannot be used. */
+export async function loadFlat(
+  store: StateStore,
+  createState: () => Registry,
+  goOn?: () => void,
+): Promise<{ readonly state: Registry; readonly unchecked: Unchecked } | undefined> {
+  const { flat, mark } = store;
+  if (flat === undefined) return undefined;
+  const state = createState();
+  try {
+    state.beginLoad(mark, mark.stateHash);
+    await flat.read((bytes, keyAt, valueAt, end) => {
+      goOn?.();
+      state.addPacked(bytes, keyAt, valueAt, end);
+    });
+    if (state.finishLoad().stateHash !== mark.stateHash) return undefined;
+  } catch {
+    // If the fault is in the state and not in the file, the load from the store reports it.
+    return undefined;
+  }
+  return {
+    state,
+    unchecked: { store, snapshot: await store.openSnapshot(), checksum: flat.checksum, isVerified: false },
+  };
+}
+
+/**
+ * Does what a load from the flat file left out: reads the store, computes its hash, and compares its records with those
+ * of the file. If they match, it removes the file. Pauses after each batch for as long as the batch took, so that
+ * calls go first.
+ *
+ * @throws StorageError 'damaged' as `loadState`, and if the records differ; 'refused' if the store was closed,
+ *   or if the member stops. The next start then checks again.
+ */
+export async function checkFlat(unchecked: Unchecked, clock: Clock, isStopped: () => boolean): Promise<void> {
+  const { checksum, snapshot, store } = unchecked;
+  const hash = new StateHash();
+  const packer = new BlockPacker();
+  async function* readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
+    let startMs = clock.monotonicMs();
+    for await (const batch of snapshot.read(batchMax)) {
+      yield batch;
+      const pauseMs = Math.min(clock.monotonicMs() - startMs, pauseMsMax);
+      await new Promise<void>((resolve) => void clock.setTimer(pauseMs, resolve));
+      if (isStopped()) throw new StorageError('refused', 'state', 'the member stops');
+      startMs = clock.monotonicMs();
+    }
+  }
+  const joiner = new RunJoiner({
+    add: (key, value) => {
+      if (packer.add(key, value)) packer.take();
+      return false;
+    },
+  });
+  const add = (key: string, value: Uint8Array): void => {
+    hash.add(key, value);
+    joiner.add(key, value);
+  };
+  try {
+    const sink = { begin: () => undefined, add, finish: () => ({ stateHash: hash.hex() }) };
+    await loadState({ mark: snapshot.mark, readAll }, sink);
+  } finally {
+    await snapshot.close();
+  }
+  joiner.finish();
+  packer.take();
+  if (packer.checksum !== checksum) {
+    throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');
+  }
+  await store.removeFlat?.();
+  unchecked.isVerified = true;
+}

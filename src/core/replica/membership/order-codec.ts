@@ -1,0 +1,99 @@
+import { WireError } from '../../../base/encoding/wire-reader.ts';
+import { causeTextBytesMax, type MembershipCause } from '../../raft/membership.ts';
+import { isCount, parsedJson, recordOf } from '../../storage/strict-json.ts';
+import type { MembershipOrder, RecordedMember, RecordedMembership } from './cluster-admin.ts';
+
+/** An order of an operator that a member forwards to the leader. `transfer` to '': to the most up-to-date voter. */
+export type HandedOrder =
+  | {
+      readonly kind: 'membership';
+      readonly order: MembershipOrder;
+      readonly force: boolean;
+      /** Omitted below the feature level that allows it. */
+      readonly cause?: MembershipCause;
+    }
+  | { readonly kind: 'transfer'; readonly to: string }
+  /** The new address of the sender. */
+  | { readonly kind: 'move'; readonly peerAddress: string };
+
+/** Orders are rare, so they are sent as JSON. The receiver checks each field. */
+export function encodeOrder(order: HandedOrder): Uint8Array {
+  return Buffer.from(JSON.stringify(order));
+}
+
+/** Throws WireError for anything that `encodeOrder` does not write. */
+export function decodeOrder(bytes: Uint8Array): HandedOrder {
+  const value = parsedJson(bytes);
+  const caused = recordOf(value, ['kind', 'order', 'force', 'cause']);
+  if (caused?.kind === 'membership' && typeof caused.force === 'boolean') {
+    return { kind: 'membership', order: orderOf(caused.order), force: caused.force, cause: causeOf(caused.cause) };
+  }
+  const membership = recordOf(value, ['kind', 'order', 'force']);
+  if (membership?.kind === 'membership' && typeof membership.force === 'boolean') {
+    return { kind: 'membership', order: orderOf(membership.order), force: membership.force };
+  }
+  const transfer = recordOf(value, ['kind', 'to']);
+  if (transfer?.kind === 'transfer' && typeof transfer.to === 'string') return { kind: 'transfer', to: transfer.to };
+  const move = recordOf(value, ['kind', 'peerAddress']);
+  if (move?.kind === 'move' && isText(move.peerAddress)) return { kind: 'move', peerAddress: move.peerAddress };
+  throw new WireError('an order that this version does not know', 0);
+}
+
+export function encodeMembershipAnswer(membership: RecordedMembership): Uint8Array {
+  return Buffer.from(JSON.stringify(membership));
+}
+
+/** Throws WireError for anything that `encodeMembershipAnswer` does not write. */
+export function decodeMembershipAnswer(bytes: Uint8Array): RecordedMembership {
+  const record = recordOf(parsedJson(bytes), ['clusterId', 'index', 'members', 'joint', 'removedIds']);
+  const { clusterId, index, members, joint, removedIds } = record ?? {};
+  const fits = typeof clusterId === 'string' && isCount(index) && Array.isArray(members) && Array.isArray(removedIds);
+  if (!fits || typeof joint !== 'boolean' || !removedIds.every(isText)) throw new WireError('not a membership', 0);
+  return { clusterId, index, joint, removedIds, members: members.map(memberOf) };
+}
+
+function orderOf(value: unknown): MembershipOrder {
+  const add = recordOf(value, ['kind', 'peerAddress', 'autoPromote']);
+  if (add?.kind === 'add' && isText(add.peerAddress) && typeof add.autoPromote === 'boolean') {
+    return { kind: 'add', peerAddress: add.peerAddress, autoPromote: add.autoPromote };
+  }
+  const replace = recordOf(value, ['kind', 'memberId', 'by']);
+  if (replace?.kind === 'replace' && isText(replace.memberId) && isText(replace.by)) {
+    return { kind: 'replace', memberId: replace.memberId, by: replace.by };
+  }
+  const one = recordOf(value, ['kind', 'memberId']);
+  if (one !== undefined && (one.kind === 'promote' || one.kind === 'remove') && isText(one.memberId)) {
+    return { kind: one.kind, memberId: one.memberId };
+  }
+  throw new WireError('an order of the membership that this version does not know', 0);
+}
+
+function causeOf(value: unknown): MembershipCause {
+  const { actor, origin, reason } = recordOf(value, ['actor', 'origin', 'reason']) ?? {};
+  if (isCauseText(actor) && isCauseText(origin) && isCauseText(reason)) return { actor, origin, reason };
+  throw new WireError('not the cause of an order', 0);
+}
+
+function isCauseText(value: unknown): value is string {
+  return typeof value === 'string' && Buffer.byteLength(value) <= causeTextBytesMax;
+}
+
+function memberOf(value: unknown): RecordedMember {
+  const record = recordOf(value, ['memberId', 'directoryId', 'peerAddress', 'kind', 'autoPromote']);
+  const { memberId, directoryId, peerAddress, kind, autoPromote } = record ?? {};
+  const isKnown = kind === 'voter' || kind === 'learner' || kind === 'outgoing';
+  if (
+    !isKnown ||
+    !isText(memberId) ||
+    !isText(directoryId) ||
+    !isText(peerAddress) ||
+    typeof autoPromote !== 'boolean'
+  ) {
+    throw new WireError('not a member of a membership', 0);
+  }
+  return { memberId, directoryId, peerAddress, kind, autoPromote };
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && value !== '';
+}

@@ -1,0 +1,102 @@
+import type { Clock } from '../../../base/clock.ts';
+import { StorageError } from '../../../base/errors.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { FormState } from '../../transport/types.ts';
+import type { ConsensusPort } from '../consensus/consensus-port.ts';
+import type { ReplicaEvent } from '../events.ts';
+
+const askTimeoutMs = 1_000;
+/** A cluster is only taken for replaced after so many election timeouts without a leader. */
+const silentTimeouts = 10;
+/** With a leader, the others are asked so often. */
+const lookEveryMs = 60_000;
+/** The interval during a restore or a split, when an operator is watching the status. */
+const lookOftenMs = 2_000;
+
+export interface SuccessorOptions {
+  readonly clock: Clock;
+  readonly consensus: Pick<ConsensusPort, 'askForm'>;
+  readonly memberId: MemberId;
+  readonly clusterId: string;
+  readonly electionTimeoutMs: number;
+  readonly own: () => FormState;
+  /** Voters that have not joined since the cluster was restored on this member. */
+  readonly awaited: () => readonly MemberId[];
+  /** Called after each round with the members that run a second cluster. */
+  readonly onSplit: (members: readonly MemberId[]) => void;
+  readonly hasLeader: () => boolean;
+  readonly isStopping: () => boolean;
+  readonly onEvent: (event: ReplicaEvent) => void;
+  /** The cluster of this member was replaced: it must end. */
+  readonly onReplaced: (error: StorageError) => void;
+}
+
+/**
+ * Asks the other members whether one of them was restored as a new cluster. Without a leader, a member of the former
+ * cluster must then end: together with others that return, it could otherwise elect a leader beside the new one. With
+ * a leader it goes on, since the new cluster may be a mistake, and both sides tell the operator.
+ *
+ * A restored member also reports peers that were restored separately, or that formed a cluster instead of joining.
+ */
+export function watchForSuccessor(options: SuccessorOptions): void {
+  const { clock, clusterId, electionTimeoutMs, hasLeader, isStopping, memberId, onEvent, onReplaced } = options;
+  let isSplit = false;
+  let reportedMs = -Infinity;
+  const look = async (): Promise<void> => {
+    const { answers, replaces } = await ask(options);
+    if (isStopping()) return;
+    const successor = answers.find((answer) => answer.replaces === clusterId);
+    if (successor !== undefined && !hasLeader()) {
+      const problem = `cluster ${clusterId} was replaced by ${successor.clusterId}, says member ${successor.memberId}`;
+      const advice = `Keep the data directory of ${memberId} aside, and start it with an empty one`;
+      onReplaced(new StorageError('refused', 'identity', `${problem}. ${advice}: it then joins that cluster.`));
+      return;
+    }
+    const split = answers.filter((answer) => {
+      if (answer.phase !== 'formed' || answer.clusterId === clusterId) return false;
+      // An unrelated cluster may reuse the address of a removed member.
+      const sharesOrigin = replaces !== '' && (answer.clusterId === replaces || answer.replaces === replaces);
+      return sharesOrigin || answer.replaces === clusterId || options.awaited().includes(answer.memberId);
+    });
+    isSplit = split.length > 0;
+    options.onSplit(split.map((answer) => answer.memberId));
+    const [other] = split;
+    // The alert counts these events, and expects one a minute.
+    if (other === undefined || clock.monotonicMs() - reportedMs < lookEveryMs) return;
+    reportedMs = clock.monotonicMs();
+    onEvent({ kind: 'two-clusters', other: other.clusterId, member: other.memberId });
+  };
+  let silent = 0;
+  let lookedMs = clock.monotonicMs();
+  const tick = async (): Promise<void> => {
+    if (isStopping()) return;
+    silent = hasLeader() ? 0 : silent + 1;
+    const everyMs = isSplit || options.awaited().length > 0 ? lookOftenMs : lookEveryMs;
+    const isDue = silent === 0 ? clock.monotonicMs() - lookedMs >= everyMs : silent % silentTimeouts === 0;
+    if (isDue) {
+      lookedMs = clock.monotonicMs();
+      await look();
+    }
+    next();
+  };
+  const next = (): void => {
+    clock.setTimer(electionTimeoutMs, () => void tick());
+  };
+  next();
+}
+
+/** What answers at the addresses of all members, now and when the cluster began. */
+async function ask({
+  consensus,
+  memberId,
+  own,
+}: SuccessorOptions): Promise<{ readonly answers: readonly FormState[]; readonly replaces: string }> {
+  const state = own();
+  const known = [...state.members, ...state.initialMembers].filter(({ id }) => id !== memberId);
+  const answers = await Promise.all(
+    [...new Set(known.map(({ peerAddress }) => peerAddress))].map((address) => {
+      return consensus.askForm(address, state, askTimeoutMs).catch(() => undefined);
+    }),
+  );
+  return { answers: answers.filter((answer) => answer !== undefined), replaces: state.replaces };
+}

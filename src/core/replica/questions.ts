@@ -1,0 +1,48 @@
+import { RollcallError } from '../../base/errors.ts';
+import { WireError } from '../../base/encoding/wire-reader.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
+
+/**
+ * The topics on which parts above the replica question each other. The position in the list is the number on the wire,
+ * so only append.
+ */
+export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
+export type QuestionTopic = (typeof questionTopics)[number];
+export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
+
+/** The parts that answer on this member. */
+export class Questions {
+  readonly #answerers = new Map<QuestionTopic, Answerer>();
+
+  set(topic: QuestionTopic, answer: Answerer): void {
+    this.#answerers.set(topic, answer);
+  }
+
+  /** See Replica.ask. */
+  ask(
+    self: MemberId,
+    forwarder: Pick<Forwarder, 'ask'>,
+    member: MemberId,
+    topic: QuestionTopic,
+    question: Uint8Array,
+  ): Promise<Uint8Array | undefined> {
+    if (member === self) return this.answer(self, topic, question);
+    return new Promise((resolve) => {
+      const isSent = forwarder.ask(member, { kind: 'question', topic, question }, (answer) =>
+        resolve(answer?.kind === 'answered' ? answer.answer : undefined),
+      );
+      if (!isSent) resolve(undefined);
+    });
+  }
+
+  /** Returns undefined if no part answers this question. Rejects only if an invariant is broken. */
+  async answer(from: MemberId, topic: QuestionTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
+    try {
+      return await this.#answerers.get(topic)?.(from, question);
+    } catch (error) {
+      if (error instanceof RollcallError || error instanceof WireError) return undefined;
+      throw error;
+    }
+  }
+}

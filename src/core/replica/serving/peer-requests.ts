@@ -1,0 +1,120 @@
+import { InvariantError } from '../../../base/assert.ts';
+import { RollcallError } from '../../../base/errors.ts';
+import type { MemberId } from '../../raft/types.ts';
+import { decodeCommand } from '../../state-machine/codecs/command-codec.ts';
+import type { Command } from '../../state-machine/types.ts';
+import { forwardLimits } from '../forwarding/forward-limits.ts';
+import type { AdminOrders } from '../membership/admin-orders.ts';
+import type { Questions } from '../questions.ts';
+import type { ExecuteOutcome, ForwardAnswer, ForwardedCommand, ForwardRequest } from '../forwarding/forward-codec.ts';
+import type { HashCheck } from './hash-check.ts';
+import type { LeaseService } from '../leases/lease-service.ts';
+import { toExecuteOutcome, type WriteCalls } from './write-calls.ts';
+
+export interface PeerRequestsOptions {
+  readonly calls: WriteCalls;
+  readonly leases: LeaseService;
+  readonly hashes: HashCheck;
+  readonly orders: AdminOrders;
+  readonly questions: Questions;
+  readonly sendState: (to: MemberId) => void;
+  readonly nowMs: () => number;
+  /** Returns the weight of the command. Throws RollcallError if this member must not propose it. */
+  readonly admit: (command: Command) => number;
+  /** Commands wait to be proposed. */
+  readonly schedule: () => void;
+  readonly onFatal: (error: unknown) => void;
+  /** A response could not be made. The member continues. */
+  readonly onFailed: (peer: MemberId, error: unknown) => void;
+}
+
+/** The rest of the message is for the errors of the other commands. */
+const resultsBytesMax = forwardLimits.messageBytesMax - 512 * 1024;
+
+/** Answers the requests from the serving sides of other members. */
+export class PeerRequests {
+  readonly #options: PeerRequestsOptions;
+
+  constructor(options: PeerRequestsOptions) {
+    this.#options = options;
+  }
+
+  handle(from: MemberId, request: ForwardRequest, answer: (answer: ForwardAnswer) => void): void {
+    switch (request.kind) {
+      case 'execute':
+        this.#execute(request.commands, answer);
+        return;
+      case 'renew':
+        this.#options.leases.renew(request.leaseIds).then(
+          (results) => answer({ kind: 'renewed', results }),
+          (error: unknown) => this.#options.onFatal(error),
+        );
+        return;
+      case 'hash-query':
+        answer({ kind: 'hash', hash: this.#options.hashes.answer(request.index) });
+        return;
+      case 'hash-verdict':
+        this.#options.hashes.judge(request.index, request.hashes);
+        return;
+      case 'order':
+        this.#options.orders.handle(from, request.order, (outcome) => answer({ kind: 'ordered', outcome }));
+        return;
+      case 'state-wanted':
+        this.#options.sendState(from);
+        return;
+      case 'question':
+        this.#options.questions.answer(from, request.topic, request.question).then(
+          (found) => answer({ kind: 'answered', answer: found }),
+          (error: unknown) => {
+            this.#options.onFailed(from, error);
+            answer({ kind: 'answered', answer: undefined });
+          },
+        );
+    }
+  }
+
+  /** Answers once all commands have an outcome. */
+  #execute(commands: readonly ForwardedCommand[], answer: (answer: ForwardAnswer) => void): void {
+    const outcomes: ExecuteOutcome[] = [];
+    const nowMs = this.#options.nowMs();
+    let open = commands.length;
+    let bytes = 0;
+    if (open === 0) answer({ kind: 'executed', outcomes });
+    commands.forEach(({ command, remainingMs }, i) => {
+      const done = (outcome: ExecuteOutcome): void => {
+        const size = outcome.ok ? outcome.result.length : 0;
+        // Followers of older versions forward commands without regard to the size of their results.
+        const fits = bytes + size <= resultsBytesMax;
+        if (fits) bytes += size;
+        outcomes[i] = fits ? outcome : { ok: false, error: resultDropped() };
+        open--;
+        if (open === 0) answer({ kind: 'executed', outcomes });
+      };
+      const admitted = this.#admitted(command);
+      if (admitted instanceof RollcallError) done({ ok: false, error: admitted });
+      else {
+        const terms = { deadlineMs: nowMs + remainingMs, weight: admitted };
+        this.#options.calls.add(command, 'peer', (outcome) => done(toExecuteOutcome(outcome)), terms);
+      }
+    });
+    this.#options.schedule();
+  }
+
+  /**
+   * Returns the weight of a command, or why it is refused. Bytes that no member can decode must not reach the log, or
+   * all members would halt.
+   */
+  #admitted(command: Uint8Array): number | RollcallError {
+    try {
+      return this.#options.admit(decodeCommand(command));
+    } catch (error) {
+      if (error instanceof RollcallError) return error;
+      if (!(error instanceof InvariantError)) throw error;
+      return new RollcallError('MALFORMED_MESSAGE', `a handed-on command is not understood: ${error.message}`);
+    }
+  }
+}
+
+function resultDropped(): RollcallError {
+  return new RollcallError('OUTCOME_UNKNOWN', 'the result did not fit into the response', { retryAfterMs: 100 });
+}

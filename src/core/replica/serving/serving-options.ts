@@ -1,0 +1,48 @@
+import type { Clock } from '../../../base/clock.ts';
+import type { Random } from '../../../base/random.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Registry } from '../../state-machine/interfaces.ts';
+import type { MembershipRecord } from '../../storage/log/entry-log.ts';
+import type { FormState } from '../../transport/types.ts';
+import type { MembershipNews } from '../consensus/consensus-turn.ts';
+import type { ConsensusPort } from '../consensus/consensus-port.ts';
+import type { Duty, DutyParts } from '../duty.ts';
+import type { ReplicaObserver } from '../events.ts';
+import type { Questions } from '../questions.ts';
+import type { Recovered } from '../recovery.ts';
+import type { ServingStorage } from '../storage.ts';
+import type { ReplicaTimes } from '../times.ts';
+import type { AppliedTurn } from '../types.ts';
+import type { EntryName } from './skipped-entries.ts';
+
+export interface ServingOptions {
+  readonly memberId: MemberId;
+  readonly clusterId: string;
+  /** The membership at the start. */
+  readonly membership: MembershipRecord;
+  /** The configured address of this member for its peers; '' if unknown. */
+  readonly ownAddress: string;
+  /** How this member describes itself to others. */
+  readonly formState: () => FormState;
+  /** The membership in force or the committed one has changed. */
+  readonly onMembership: (news: MembershipNews) => void;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly consensus: ConsensusPort;
+  readonly observer: ReplicaObserver;
+  readonly times: ReplicaTimes;
+  readonly recovered: Recovered;
+  readonly storage: Pick<ServingStorage, 'fence' | 'space'>;
+  readonly createState: () => Registry;
+  readonly flushIntervalMs: number;
+  readonly logKeepBytes: number;
+  readonly unflushedBytesMax: number;
+  readonly stateBytesMax: number;
+  /** See MemberReplicaOptions. */
+  readonly skipEntries?: readonly EntryName[];
+  /** Further duties of the leader. Default: none. */
+  readonly duties?: (parts: DutyParts) => readonly Duty[];
+  readonly questions: Questions;
+  readonly onApplied: (turn: AppliedTurn) => void;
+  readonly onReplaced: (revision: number) => void;
+}

@@ -1,0 +1,71 @@
+import type { EntryLog, MembershipRecord, RecoveredLog } from '../storage/log/entry-log.ts';
+import type { DiskNote } from '../storage/disk/disk-note.ts';
+import type { DiskSpace } from '../storage/disk/disk-space.ts';
+import type { HardStateFile } from '../storage/log/hard-state.ts';
+import type { IdentityFile } from '../storage/directory/directory-identity.ts';
+import type { LogBase } from '../storage/log/log-types.ts';
+import type { StoredState } from '../storage/state/state-rebuild.ts';
+import type { StateDirectory } from '../storage/state/state-store.ts';
+
+/** What the log needs to know about the flushed state to check its own end. */
+export interface FlushedState {
+  /** Entries up to here were acknowledged, so a damaged one is not just an interrupted write. */
+  readonly index: number;
+  readonly prefixHash: string;
+  /** The state itself is lost. Index and hash say how far it had come, if that is known. */
+  readonly isLost: boolean;
+  /** The base of an installed snapshot. A log that ends before it restarts there. */
+  readonly installed: { readonly base: LogBase; readonly membership: MembershipRecord } | undefined;
+}
+
+export interface LogOpening {
+  readonly state: FlushedState;
+  /** Whether other members have the entries that a damaged log has lost. */
+  readonly mayRepair: (membership: MembershipRecord) => boolean;
+  /** A write has failed: the member must end. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+export interface OpenedLog {
+  readonly log: EntryLog;
+  readonly recovered: RecoveredLog;
+  /** Describes the damage if acknowledged entries at the end may be missing. Undefined: the log is intact. */
+  readonly damage: string | undefined;
+  /** Call it once the log has durably recovered all entries. */
+  readonly endRepair: () => Promise<void>;
+}
+
+/** What the consensus side needs. */
+export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' | 'readAhead' | 'openLog'>;
+
+/** What the serving side needs. */
+export type ServingStorage = Pick<
+  ReplicaStorage,
+  'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'rebuildState' | 'space'
+>;
+
+/**
+ * The durable parts of one member, opened in the order that recovery needs. The server uses the real disk, tests use
+ * memory.
+ */
+export interface ReplicaStorage {
+  readonly identity: IdentityFile;
+  /** A note that the state of this member differed from that of the majority. */
+  readonly fence: DiskNote;
+  /** The cluster whose state this directory was restored from. */
+  readonly replaces: Pick<DiskNote, 'read'>;
+  /** The voters that must still join the cluster that was restored in this directory. */
+  readonly awaitedMembers: Pick<DiskNote, 'clear' | 'read'>;
+  readonly space: DiskSpace;
+  /** Creates an empty log, hard state and state for a new cluster. Does nothing if they exist and are empty. */
+  create(membership: MembershipRecord): Promise<void>;
+  openHardState(): Promise<HardStateFile>;
+  /** @param damaged Replaces a damaged state by an empty one. Default: rejects, and changes nothing. */
+  openState(damaged?: 'start-over'): Promise<StateDirectory>;
+  /** Replaces a corrupt or outdated state by the content of its flat file: see storage/state-rebuild.ts. */
+  rebuildState(stored: StoredState): Promise<boolean>;
+  /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */
+  readAhead(): Promise<void>;
+  /** Rejects with StorageError 'damaged' if no other member can repair the log. Then nothing was removed. */
+  openLog(opening: LogOpening): Promise<OpenedLog>;
+}

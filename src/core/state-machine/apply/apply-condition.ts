@@ -1,0 +1,78 @@
+import { must } from '../../../base/assert.ts';
+import type { ApplyTurn } from './apply-turn.ts';
+import { type Health, working } from '../codecs/condition-codec.ts';
+import { drainFor } from '../tables/drain-table.ts';
+import { routeMarkFor } from '../tables/policy-table.ts';
+import type { ServiceArena } from '../collections/service-arena.ts';
+import type { CommandBody, CommandResult, InstanceName } from '../types.ts';
+import { metaOf, specOf, specRevisionOf, storedConditionOf, storedRouteOf } from '../codecs/view-codec.ts';
+
+type Judge = Extract<CommandBody, { kind: 'judge-instances' }>;
+type Mark = Extract<CommandBody, { kind: 'mark-drained' }>;
+
+export const conditionCommands = {
+  'judge-instances': applyJudge,
+  'mark-drained': applyMark,
+} as const;
+
+function applyJudge(turn: ApplyTurn, { term, verdicts }: Judge): CommandResult {
+  let changed = 0;
+  for (const { name, incarnation, specRevision, failure } of term === turn.term ? verdicts : []) {
+    const view = turn.catalog.view(name);
+    if (view === undefined) continue;
+    const meta = metaOf(view);
+    if (meta.incarnation !== incarnation || specRevisionOf(meta) !== specRevision) continue;
+    // Another reason for the same failure is not worth an event for each watcher.
+    if ((storedConditionOf(view)?.failure ?? 0) > 0 === failure > 0) continue;
+    replaceCondition(turn, name, view, failure === 0 ? working : { failure, failingSinceMs: turn.wallMs });
+    changed += 1;
+  }
+  return { kind: 'judged', revision: turn.revision, changed };
+}
+
+function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): CommandResult {
+  const { eventsPerRevisionMax, markedPerCommandMax } = turn.bounds;
+  const arena = turn.catalog.service(namespace, service);
+  const wrong: InstanceName[] = [];
+  let seen = 0;
+  let lastId = '';
+  // Changes move what the arena holds, so they come afterwards.
+  for (const slot of arena?.slots(afterId) ?? []) {
+    const name = { namespace, service, id: (arena as ServiceArena).idAt(slot) };
+    const view = (arena as ServiceArena).viewAt(slot);
+    if (!isMarkedRight(turn, name, view)) wrong.push(name);
+    seen += 1;
+    if (seen < markedPerCommandMax && wrong.length < eventsPerRevisionMax) continue;
+    lastId = name.id;
+    break;
+  }
+  const marked = turn.fitting(wrong);
+  if (marked.length < wrong.length) lastId = must(marked.at(-1), 'marked instance').id;
+  for (const name of marked) {
+    const view = must(turn.catalog.view(name), 'instance to mark');
+    replaceCondition(turn, name, view, storedConditionOf(view));
+  }
+  return { kind: 'drain-marked', revision: turn.revision, changed: marked.length, lastId };
+}
+
+function isMarkedRight(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
+  const spec = specOf(view);
+  return (
+    isSameMark(storedConditionOf(view)?.drain, drainFor(turn.drains, name, spec)) &&
+    isSameMark(storedRouteOf(view), routeMarkFor(turn.policies, name, spec))
+  );
+}
+
+function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefined): boolean {
+  if (marked === undefined || meant === undefined) return marked === meant;
+  return Buffer.compare(marked, meant) === 0;
+}
+
+/** The marks of drain and route follow from the tables. */
+function replaceCondition(turn: ApplyTurn, name: InstanceName, view: Uint8Array, health?: Health): void {
+  const current = metaOf(view);
+  const modifyRevision = turn.obtainRevision();
+  const specRevision = specRevisionOf(current);
+  const meta = { ...current, modifyRevision, modifyTimeMs: turn.wallMs, specRevision };
+  turn.putInstance(name, specOf(view), meta, health);
+}

@@ -1,0 +1,281 @@
+import { assert, must } from '../../../base/assert.ts';
+import { type Feature, levelAllows } from '../../../base/feature-levels.ts';
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+import type { Catalog } from '../catalog.ts';
+import { type Health, working } from '../codecs/condition-codec.ts';
+import { drainFor } from '../tables/drain-table.ts';
+import { routeMarkFor } from '../tables/policy-table.ts';
+import type { History } from '../history.ts';
+import type { Restored } from '../interfaces.ts';
+import type { LeaseTable } from '../leases/lease-table.ts';
+import { refusalTextV1 } from './refusal-texts-v1.ts';
+import type { ServiceArena } from '../collections/service-arena.ts';
+import type { SessionTable } from '../leases/session-table.ts';
+import type { TableReader } from '../tables/table.ts';
+import type {
+  ApplyOutcome,
+  ChangeCause,
+  ChangeEvent,
+  Command,
+  CommandResult,
+  InstanceName,
+  LeaseChange,
+  Refusal,
+  RefusalProblem,
+  RefusalReason,
+  RemovalCause,
+  SessionChange,
+  StateMachineBounds,
+} from '../types.ts';
+import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
+
+/** The counters that apply moves. */
+export interface Counters {
+  revision: number;
+  replicatedTimeMs: number;
+  nextLeaseId: number;
+  featureLevel: number;
+  restored: Restored | undefined;
+}
+
+/** The parts of the state that commands work on. */
+export interface StateParts {
+  readonly bounds: StateMachineBounds;
+  readonly counters: Counters;
+  readonly catalog: Catalog;
+  readonly leases: LeaseTable;
+  readonly sessions: SessionTable;
+  readonly history: History;
+  /** See drain-table.ts. */
+  readonly drains: TableReader;
+  /** See policy-table.ts. */
+  readonly policies: TableReader;
+}
+
+const writer = new WireWriter();
+
+/** The application of one entry: its stamps, the state it changes, and what comes out. */
+export class ApplyTurn {
+  readonly bounds: StateMachineBounds;
+  readonly catalog: Catalog;
+  readonly leases: LeaseTable;
+  readonly sessions: SessionTable;
+  readonly drains: TableReader;
+  readonly policies: TableReader;
+  /** Term of the entry. */
+  readonly term: number;
+  readonly wallMs: number;
+  readonly #counters: Counters;
+  readonly #history: History;
+  readonly #results: CommandResult[] = [];
+  readonly #events: ChangeEvent[] = [];
+  readonly #leaseChanges: LeaseChange[] = [];
+  readonly #sessionChanges: SessionChange[] = [];
+  #command: Command | undefined;
+  /** Who makes the changes of the present command; undefined below its feature level. */
+  #cause: ChangeCause | undefined;
+  /** Events of the revision opened by the present command; -1: it has opened none. */
+  #eventsOpen = -1;
+
+  constructor(parts: StateParts, term: number, wallMs: number) {
+    this.bounds = parts.bounds;
+    this.catalog = parts.catalog;
+    this.leases = parts.leases;
+    this.sessions = parts.sessions;
+    this.drains = parts.drains;
+    this.policies = parts.policies;
+    this.#counters = parts.counters;
+    this.#history = parts.history;
+    this.term = term;
+    this.wallMs = wallMs;
+  }
+
+  /** Who has sent the present command, from where and why. */
+  get author(): Pick<Command, 'actor' | 'origin' | 'reason'> {
+    return must(this.#command, 'a command');
+  }
+
+  /** The revision reached. */
+  get revision(): number {
+    return this.#counters.revision;
+  }
+
+  get replicatedMs(): number {
+    return this.#counters.replicatedTimeMs;
+  }
+
+  get outcome(): ApplyOutcome {
+    return {
+      results: this.#results,
+      events: this.#events,
+      leases: this.#leaseChanges,
+      sessions: this.#sessionChanges,
+    };
+  }
+
+  beginCommand(command: Command): void {
+    this.#command = command;
+    const { actor, origin, reason } = command;
+    const isKept = this.allows('change-cause');
+    this.#cause = isKept ? { wallMs: this.wallMs, actor, origin, reason } : undefined;
+  }
+
+  /** Ends the present command with its result. */
+  finishCommand(result: CommandResult): void {
+    assert(this.#eventsOpen !== 0, 'a revision without a change');
+    assert(result.revision === this.revision || this.#eventsOpen < 0, 'result of another revision');
+    this.#history.trim(this.#eventsOpen < 0 ? 0 : this.#eventsOpen);
+    this.#eventsOpen = -1;
+    this.#results.push(result);
+  }
+
+  /** The next revision, for a command that is certain to change an instance; once a command. */
+  openRevision(): number {
+    assert(this.#eventsOpen < 0, 'two revisions in one command');
+    this.#eventsOpen = 0;
+    this.#counters.revision += 1;
+    return this.#counters.revision;
+  }
+
+  /** The revision of the present command, opened by the first of its changes. */
+  obtainRevision(): number {
+    return this.#eventsOpen < 0 ? this.openRevision() : this.revision;
+  }
+
+  /** As many of these instances as one revision takes, but at least one. */
+  fitting(names: readonly InstanceName[]): readonly InstanceName[] {
+    if (!this.allows('revision-bytes')) return names;
+    let bytes = 0;
+    const end = names.findIndex((name, i) => {
+      bytes += this.catalog.view(name)?.length ?? 0;
+      return i > 0 && bytes > this.bounds.revisionBytesMax;
+    });
+    return end < 0 ? names : names.slice(0, end);
+  }
+
+  allows(feature: Feature): boolean {
+    return levelAllows(this.#counters.featureLevel, feature);
+  }
+
+  isLeaseLive(leaseId: number): boolean {
+    return this.leases.isLive(leaseId);
+  }
+
+  /** Records of another table have changed, so many times. How many one revision takes, the table checks before. */
+  changeRecords(changes: number): void {
+    this.#history.pass(this.obtainRevision());
+    this.#eventsOpen += changes;
+  }
+
+  /** Of the instance that is there. */
+  metaOf(name: InstanceName): InstanceMeta | undefined {
+    const view = this.catalog.view(name);
+    return view === undefined ? undefined : metaOf(view);
+  }
+
+  /** @param health As the last check found it; a new incarnation was not checked yet. */
+  putInstance(name: InstanceName, spec: Uint8Array, meta: InstanceMeta, health: Health = working): ServiceArena {
+    this.#countEvent();
+    assert(meta.modifyRevision === this.revision, 'put at another revision');
+    writer.reset();
+    const { failure, failingSinceMs } = health;
+    const condition = { failure, failingSinceMs, drain: drainFor(this.drains, name, spec) };
+    writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec));
+    const view = writer.peek();
+    const { kept, before } = this.#history.put(this.revision, name, view, this.catalog.view(name), this.#cause);
+    this.#events.push({ kind: 'put', revision: this.revision, name, view: kept, before });
+    return this.catalog.put(name, view, kept, this.revision);
+  }
+
+  /**
+   * Another spec for the same incarnation, at the open revision. A failure stays: the next check says whether the new
+   * spec works better.
+   */
+  replaceSpec(name: InstanceName, spec: Uint8Array, view: Uint8Array): void {
+    const meta = { ...metaOf(view), modifyRevision: this.revision, modifyTimeMs: this.wallMs, specRevision: 0 };
+    this.putInstance(name, spec, meta, storedConditionOf(view));
+  }
+
+  /** Removes an instance that is there and takes it off its lease; true where that lease is gone with it. */
+  removeInstance(name: InstanceName, cause: RemovalCause, reason: string): boolean {
+    this.#countEvent();
+    const arena = this.catalog.service(name.namespace, name.service);
+    const view = arena?.get(name.id);
+    assert(arena !== undefined && view !== undefined, 'removal of an absent instance');
+    const { incarnation, leaseId } = metaOf(view);
+    const before = this.#history.delete({ revision: this.revision, name, cause, reason, before: view }, this.#cause);
+    this.#events.push({ kind: 'delete', revision: this.revision, name, incarnation, cause, reason, before });
+    // A lease finds its instances in their arenas.
+    const isLeaseGone = leaseId !== 0 && this.leases.detach(leaseId, arena, name.id);
+    this.catalog.remove(name, this.revision);
+    return isLeaseGone;
+  }
+
+  /** Grants a lease with an id never used before; its deadline starts. */
+  grantLease(ttlMs: number, implicit: boolean): number {
+    const leaseId = this.#counters.nextLeaseId;
+    this.#counters.nextLeaseId += 1;
+    this.leases.grant(leaseId, ttlMs, implicit, this.#owner());
+    this.#leaseChanges.push({ kind: 'live', leaseId, epoch: 1, ttlMs });
+    return leaseId;
+  }
+
+  /** The next lease has at least this id; returns the one that it will have. */
+  raiseLeaseIds(leaseId: number): number {
+    if (leaseId > this.#counters.nextLeaseId) this.#counters.nextLeaseId = leaseId;
+    return this.#counters.nextLeaseId;
+  }
+
+  /** Raises the epoch of a live lease, which voids expiries on their way; its deadline starts anew. */
+  restartLease(leaseId: number): void {
+    const epoch = this.leases.raiseEpoch(leaseId);
+    const info = this.leases.info(leaseId);
+    assert(info !== undefined && info.epoch === epoch, 'restart of an unknown lease');
+    this.#leaseChanges.push({ kind: 'live', leaseId, epoch, ttlMs: info.ttlMs });
+  }
+
+  /** Tells the leader that the lease has no deadline any more. */
+  leaseEnded(leaseId: number, remaining: number): void {
+    this.#leaseChanges.push({ kind: 'ended', leaseId, remaining });
+  }
+
+  sessionChanged(change: SessionChange): void {
+    this.#sessionChanges.push(change);
+  }
+
+  /**
+   * Where the lease is a session's: it has lost an instance by what another did, and must be told.
+   *
+   * @param incarnation That took over; 0: it was deregistered.
+   */
+  instanceLost(leaseId: number, name: InstanceName, incarnation: number): void {
+    if (!this.sessions.has(leaseId)) return;
+    this.sessionChanged({
+      kind: 'lost',
+      sessionId: leaseId,
+      lost: this.sessions.lose(leaseId, name, incarnation),
+    });
+  }
+
+  /** What `found` and `item` are: see RefusalFacts. */
+  refuse(reason: RefusalReason, field: string, problem: RefusalProblem, found = 0, item = 0): Refusal {
+    assert(this.#eventsOpen < 0, 'refused after a change');
+    const head = { kind: 'refused', revision: this.revision, reason, field } as const;
+    const facts = { problem, found, item };
+    if (this.allows('refusal-facts')) return { ...head, ...facts };
+    return { ...head, message: refusalTextV1(must(this.#command, 'refused command').body, facts) };
+  }
+
+  /** What nobody in particular has opened belongs to nobody. */
+  #owner(): string {
+    const { actor = 'anonymous' } = this.#command ?? {};
+    const isOwned = actor !== 'anonymous' && this.allows('lease-owner');
+    return isOwned ? actor : '';
+  }
+
+  #countEvent(): void {
+    assert(this.#eventsOpen >= 0, 'change without a revision');
+    this.#eventsOpen += 1;
+    assert(this.#eventsOpen <= this.bounds.eventsPerRevisionMax, 'too many events in one revision');
+  }
+}

@@ -1,0 +1,25 @@
+import { assert } from '../../../base/assert.ts';
+import type { CommandBody, InstanceName } from '../types.ts';
+
+/*
+ * What a refused command is about, for the texts that are made from it and the facts of its refusal. Each throws
+ * InvariantError where the command names none.
+ */
+
+/** @param item The place in a batch. */
+export function instanceIn(body: CommandBody, item: number): InstanceName {
+  const named = 'items' in body ? body.items[item] : body;
+  assert(named !== undefined && 'name' in named, () => `${body.kind} refused for its instance ${item}`);
+  return named.name;
+}
+
+export function leaseIn(body: CommandBody): number {
+  const named = 'lifetime' in body ? body.lifetime : body;
+  assert('leaseId' in named, () => `${body.kind} refused for its lease`);
+  return named.leaseId;
+}
+
+export function sessionIn(body: CommandBody): number {
+  assert('sessionId' in body, () => `${body.kind} refused for its session`);
+  return body.sessionId;
+}

@@ -1,0 +1,121 @@
+import { assert } from '../../../base/assert.ts';
+import {
+  byte,
+  bytes,
+  checked,
+  fields,
+  flag,
+  listOf,
+  type Shape,
+  text,
+  variant,
+  varint,
+} from '../../../base/encoding/record-shape.ts';
+import { instanceKey } from '../keys.ts';
+import { isInstanceName } from '../names.ts';
+import { type CommandBody, type CommandKind, stateMachineBounds } from '../types.ts';
+import type { BatchItem, InstanceChange, InstanceName, Lifetime, SessionOperation } from '../types.ts';
+
+/**
+ * Relations that a command keeps; the API refuses what breaks them before it becomes one. A member halts at a command
+ * beyond its bounds, so a changed one needs a feature level, like those of `stateMachineBounds`.
+ */
+export const commandBounds = {
+  actorBytesMax: 256,
+  originBytesMax: 256,
+  reasonBytesMax: 256,
+  specBytesMax: 1024 * 1024,
+  ttlMsMax: 86_400_000,
+  /** Items of a batch, operations of one write of a session: each may be an event of the one revision. */
+  itemsMax: stateMachineBounds.eventsPerRevisionMax,
+} as const;
+
+type Fields<Kind extends CommandKind> = Omit<Extract<CommandBody, { readonly kind: Kind }>, 'kind'>;
+
+/** @param what For the error. */
+export function shortText(bytesMax: number, what: string): Shape<string> {
+  return checked(text, (value) => {
+    // No text has fewer UTF-8 bytes than code units, nor more than three times as many.
+    const length = value.length * 3 <= bytesMax ? value.length : Buffer.byteLength(value, 'utf8');
+    assert(length <= bytesMax, () => `command: ${what} of ${length} bytes, at most ${bytesMax}`);
+  });
+}
+
+function above0(what: string): Shape<number> {
+  return checked(varint, (value) => assert(value > 0, () => `command: ${what} 0`));
+}
+
+const name = checked(fields<InstanceName>({ namespace: text, service: text, id: text }), (value) =>
+  assert(isInstanceName(value), 'command: malformed instance name'),
+);
+const spec = checked(bytes, ({ length }) => {
+  assert(length <= commandBounds.specBytesMax, () => `command: spec of ${length} bytes`);
+});
+const ttlMs = checked(varint, (value) => {
+  assert(value >= 1 && value <= commandBounds.ttlMsMax, () => `command: TTL of ${value} ms`);
+});
+const leaseId = above0('lease id');
+const lifetime = variant<Lifetime>('lifetime', {
+  ttl: fields({ ttlMs }),
+  lease: fields({ leaseId }),
+  persistent: fields({}),
+});
+const status = checked(byte, (value) => assert(value > 0 && value < 0x80, () => `command: status ${value}`));
+const judged = { incarnation: above0('incarnation'), specRevision: above0('revision') };
+const failure = checked(byte, (value) => assert(value < 0x80, () => `command: failure ${value}`));
+const stream = { sessionId: above0('session id'), attachment: above0('attachment') };
+const conditions = { ifAbsent: flag, ifIncarnation: varint };
+
+/** One revision may hold each instance once. */
+function distinct<T extends { readonly name: InstanceName }>(item: Shape<T>): Shape<readonly T[]> {
+  return checked(listOf(item, commandBounds.itemsMax), (items) => {
+    assert(items.length >= 1, 'command: no items');
+    if (items.length === 1) return;
+    const keys = new Set<string>();
+    for (const each of items) keys.add(instanceKey(each.name.namespace, each.name.service, each.name.id));
+    assert(keys.size === items.length, 'command: two items of one name');
+  });
+}
+
+const operation = variant<SessionOperation>('operation', {
+  register: fields({ name, spec, restore: flag, ownIncarnation: varint }),
+  update: fields({ name, spec, incarnation: varint }),
+  deregister: fields({ name, incarnation: varint, reason: shortText(commandBounds.reasonBytesMax, 'reason') }),
+});
+
+const expected = { name, ifRevision: varint };
+const instanceChange = variant<InstanceChange>('change of an instance', {
+  put: fields({ ...expected, spec }),
+  remove: fields(expected),
+  verify: fields(expected),
+});
+
+/** What a member has chosen of a registration. */
+export const chosenShape = fields<Pick<BatchItem, 'name' | 'spec'>>({ name, spec });
+
+/** Of the body of each command. The place in the list is the number on disk: append only. */
+export const bodyShapes: { readonly [Kind in CommandKind]: Shape<Omit<Fields<Kind>, ChosenField<Kind>>> } = {
+  register: fields({ name, spec, lifetime, ...conditions }),
+  update: fields({ name, spec, incarnation: above0('incarnation') }),
+  deregister: fields({ name, incarnation: varint }),
+  'grant-lease': fields({ ttlMs }),
+  'revoke-lease': fields({ leaseId }),
+  'expire-lease': fields({ leaseId, epoch: varint, term: varint }),
+  'reap-lease': fields({ leaseId }),
+  'batch-register': fields({ lifetime, items: distinct(fields({ name, spec, ...conditions, keepEqual: flag })) }),
+  'open-session': fields({ ttlMs }),
+  'attach-session': fields(stream),
+  'write-session': fields({ ...stream, sequence: above0('sequence'), operations: distinct(operation) }),
+  'close-session': fields(stream),
+  'update-at': fields({ name, spec, incarnation: above0('incarnation'), modifyRevision: varint }),
+  'raise-lease-ids': fields({ leaseId }),
+  'register-chosen': fields({ asked: spec, lifetime, ...conditions }),
+  'set-status': fields({ name, incarnation: varint, status }),
+  'change-table': fields({ table: text, command: spec }),
+  'judge-instances': fields({ term: varint, verdicts: distinct(fields({ name, ...judged, failure })) }),
+  'mark-drained': fields({ namespace: text, service: text, afterId: text }),
+  'change-instances': fields({ items: distinct(instanceChange) }),
+};
+
+/** These stand before the identity of the command. */
+type ChosenField<Kind> = Kind extends 'register-chosen' ? 'name' | 'spec' : never;

@@ -1,0 +1,118 @@
+/*
+ * The InstanceCondition of rollcall/v1/instance.proto: what the members and operators say of an instance. It is stored
+ * with the instance, and only if something speaks against a call.
+ */
+import { assert } from '../../../base/assert.ts';
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+
+/** What a drain covers. The value is the id, version or zone as registered. */
+export type DrainSelector =
+  | { readonly kind: 'id' | 'version' | 'zone'; readonly value: string }
+  | { readonly kind: 'all'; readonly value: '' };
+
+/** As an operator has ordered it. Times in Unix milliseconds by the leader's clock: shown, decide nothing. */
+export interface Drain {
+  readonly selector: DrainSelector;
+  readonly reason: string;
+  readonly identity: string;
+  readonly timeMs: number;
+  /** 0: never. */
+  readonly expiresMs: number;
+}
+
+/** Why the check of an instance fails, as rollcall.v1.CheckFailure numbers it; 0: it does not. */
+export interface Health {
+  readonly failure: number;
+  readonly failingSinceMs: number;
+}
+
+export interface InstanceCondition extends Health {
+  readonly drain: Drain | undefined;
+}
+
+/** The same with the drain as it is stored. */
+export interface StoredCondition extends Health {
+  readonly drain: Uint8Array | undefined;
+}
+
+export const working: Health = { failure: 0, failingSinceMs: 0 };
+
+/** In the order of the fields of rollcall.v1.DrainSelector. The place is also a number on disk: append only. */
+export const selectorKinds = ['id', 'version', 'zone', 'all'] as const satisfies readonly DrainSelector['kind'][];
+const writer = new WireWriter();
+
+/** Writes the condition as this field, unless nothing speaks against a call. */
+export function writeCondition(to: WireWriter, field: number, condition: StoredCondition): void {
+  const { drain, failingSinceMs, failure } = condition;
+  if (failure === 0 && drain === undefined) return;
+  to.beginMessage(field).uint(1, failure).uint(2, failingSinceMs);
+  if (drain !== undefined) to.bytesPresent(3, drain);
+  to.endMessage();
+}
+
+/** Reads what `writeCondition` wrote. */
+export function readCondition(reader: WireReader): StoredCondition {
+  let [failure, failingSinceMs] = [0, 0];
+  let drain: Uint8Array | undefined;
+  while (reader.next()) {
+    if (reader.field === 1) failure = reader.uint();
+    else if (reader.field === 2) failingSinceMs = reader.uint();
+    else {
+      assert(reader.field === 3, () => `instance condition: unknown field ${reader.field}`);
+      drain = reader.bytes();
+    }
+  }
+  return { failure, failingSinceMs, drain };
+}
+
+/** Throws InvariantError unless `writeCondition` gives these bytes. */
+export function checkCondition(bytes: Uint8Array): void {
+  const condition = readCondition(new WireReader(bytes));
+  const { drain, failingSinceMs, failure } = condition;
+  assert(failure > 0 || (drain !== undefined && failingSinceMs === 0), 'instance condition: nothing speaks against it');
+  const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
+  if (drain !== undefined)
+    assert(isSame(encodeDrain(decodeDrain(drain)), drain), 'drain: not as this version writes it');
+  writer.reset();
+  writeCondition(writer, 1, condition);
+  const reader = new WireReader(writer.finish());
+  reader.next();
+  assert(isSame(reader.bytes(), bytes), 'instance condition: not as this version writes it');
+}
+
+/** As rollcall.v1.Drain. */
+export function encodeDrain({ selector, reason, identity, timeMs, expiresMs }: Drain): Uint8Array {
+  writer.reset();
+  writer.beginMessage(1);
+  if (selector.kind === 'all') writer.boolPresent(4, true);
+  else writer.stringPresent(selectorKinds.indexOf(selector.kind) + 1, selector.value);
+  return writer.endMessage().string(2, reason).string(3, identity).uint(4, timeMs).uint(5, expiresMs).finish();
+}
+
+export function decodeDrain(bytes: Uint8Array): Drain {
+  const reader = new WireReader(bytes);
+  let selector: DrainSelector | undefined;
+  let [reason, identity, timeMs, expiresMs] = ['', '', 0, 0];
+  while (reader.next()) {
+    if (reader.field === 1) selector = readSelector(reader.message());
+    else if (reader.field === 2) reason = reader.string();
+    else if (reader.field === 3) identity = reader.string();
+    else if (reader.field === 4) timeMs = reader.uint();
+    else {
+      assert(reader.field === 5, () => `drain: unknown field ${reader.field}`);
+      expiresMs = reader.uint();
+    }
+  }
+  assert(selector !== undefined, 'a drain of nothing');
+  return { selector, reason, identity, timeMs, expiresMs };
+}
+
+function readSelector(reader: WireReader): DrainSelector {
+  assert(reader.next(), 'a selector of nothing');
+  const kind = selectorKinds[reader.field - 1];
+  assert(kind !== undefined, () => `selector: unknown field ${reader.field}`);
+  if (kind !== 'all') return { kind, value: reader.string() };
+  assert(reader.bool(), 'a selector of nothing');
+  return { kind, value: '' };
+}

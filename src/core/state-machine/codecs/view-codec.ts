@@ -1,0 +1,261 @@
+/*
+ * The InstanceView of rollcall/v1/instance.proto, put together from the client's bytes and our own: field 1 (spec)
+ * first, field 2 (meta) behind it, both always present; then field 3 (condition), if something speaks against a call;
+ * then field 4 (route), if its service has a route. This is what is stored, hashed, answered and sent to watchers.
+ */
+import { assert } from '../../../base/assert.ts';
+import { bool, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
+import type { RouteMark } from '../../../base/route-parts.ts';
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import {
+  checkCondition,
+  decodeDrain,
+  type InstanceCondition,
+  readCondition,
+  type StoredCondition,
+  writeCondition,
+} from './condition-codec.ts';
+
+/** InstanceMeta of the proto file; createRevision <= incarnation <= modifyRevision. */
+export interface InstanceMeta {
+  readonly incarnation: number;
+  readonly createRevision: number;
+  readonly modifyRevision: number;
+  readonly createTimeMs: number;
+  readonly modifyTimeMs: number;
+  /** 0: persistent. */
+  readonly leaseId: number;
+  /** Of the last change of the spec; 0: `modifyRevision`. */
+  readonly specRevision: number;
+}
+
+const specField = 1;
+const metaField = 2;
+const conditionField = 3;
+const routeField = 4;
+/** Of the spec. */
+const versionField = 5;
+const localityField = 9;
+const statusField = 10;
+const zoneField = 2;
+const statusUp = 2;
+const routeMark = protoMessage<RouteMark>({ percent: uint(1), named: bool(2) });
+const specWriter = new WireWriter();
+const viewWriter = new WireWriter();
+
+/** Writes the view of an instance; the writer must be empty. */
+export function writeView(
+  writer: WireWriter,
+  spec: Uint8Array,
+  meta: InstanceMeta,
+  condition?: StoredCondition,
+  route?: Uint8Array,
+): void {
+  assertRevisions(meta);
+  writer
+    .bytesPresent(specField, spec)
+    .beginMessage(metaField)
+    .uint(1, meta.incarnation)
+    .uint(2, meta.createRevision)
+    .uint(3, meta.modifyRevision)
+    .uint(4, meta.createTimeMs)
+    .uint(5, meta.modifyTimeMs)
+    .uint(6, meta.leaseId)
+    .uint(7, meta.specRevision)
+    .endMessage();
+  if (condition !== undefined) writeCondition(writer, conditionField, condition);
+  if (route !== undefined) writer.bytesPresent(routeField, route);
+}
+
+/** The client's bytes in a view. Shares its memory. */
+export function specOf(view: Uint8Array): Uint8Array {
+  const reader = new WireReader(view);
+  reader.next();
+  return reader.bytes();
+}
+
+/** What an instance says of itself; one that says nothing is up. */
+export function statusOf(spec: Uint8Array): number {
+  const reader = new WireReader(spec);
+  while (reader.next()) {
+    if (reader.field !== statusField) {
+      reader.skip();
+      continue;
+    }
+    const status = reader.uint();
+    return status === 0 ? statusUp : status;
+  }
+  return statusUp;
+}
+
+/** Version and zone of an instance, as drains name them. */
+export function placeOf(spec: Uint8Array): { readonly version: string; readonly zone: string } {
+  const reader = new WireReader(spec);
+  let [version, zone] = ['', ''];
+  while (reader.next()) {
+    if (reader.field === versionField) version = reader.string();
+    else if (reader.field === localityField) zone = zoneOf(reader.message());
+    else reader.skip();
+  }
+  return { version, zone };
+}
+
+function zoneOf(locality: WireReader): string {
+  let zone = '';
+  while (locality.next()) {
+    if (locality.field === zoneField) zone = locality.string();
+    else locality.skip();
+  }
+  return zone;
+}
+
+/** The spec with another status, and every other byte as it is. */
+export function withStatus(spec: Uint8Array, status: number): Uint8Array {
+  const reader = new WireReader(spec);
+  let [start, end] = [spec.length, spec.length];
+  for (let at = 0; reader.next(); at = reader.offset) {
+    reader.skip();
+    if (reader.field === statusField) [start, end] = [at, reader.offset];
+    // Where it was left out it comes in order, as a client writes it.
+    else if (reader.field > statusField && end === spec.length) start = end = at;
+  }
+  return specWriter.raw(spec.subarray(0, start)).uint(statusField, status).raw(spec.subarray(end)).finish();
+}
+
+/** The same view in a cluster whose leases have other ids. */
+export function withLease(view: Uint8Array, leaseIdOf: (former: number) => number): Uint8Array {
+  const meta = metaOf(view);
+  if (meta.leaseId === 0) return view;
+  const moved = { ...meta, leaseId: leaseIdOf(meta.leaseId) };
+  writeView(viewWriter, specOf(view), moved, storedConditionOf(view), storedRouteOf(view));
+  return viewWriter.finish();
+}
+
+/** The server's fields of a view that this member has written or checked. */
+export function metaOf(view: Uint8Array): InstanceMeta {
+  const reader = new WireReader(view);
+  reader.next();
+  reader.skip();
+  reader.next();
+  return readMeta(reader.message(), false);
+}
+
+/** The revision at which the spec became what it is. */
+export function specRevisionOf({ specRevision, modifyRevision }: InstanceMeta): number {
+  return specRevision === 0 ? modifyRevision : specRevision;
+}
+
+/** Undefined: nothing speaks against a call, but perhaps the status of the instance. */
+export function storedConditionOf(view: Uint8Array): StoredCondition | undefined {
+  const reader = readerAt(view, conditionField);
+  return reader && readCondition(reader.message());
+}
+
+/** The encoded rollcall.v1.RouteMark; undefined: its service has no route. */
+export function storedRouteOf(view: Uint8Array): Uint8Array | undefined {
+  return readerAt(view, routeField)?.bytes();
+}
+
+export function routeMarkOf(view: Uint8Array): RouteMark | undefined {
+  const reader = readerAt(view, routeField);
+  return reader && routeMark.read(reader.message());
+}
+
+function readerAt(view: Uint8Array, field: number): WireReader | undefined {
+  const reader = new WireReader(view);
+  while (reader.next()) {
+    if (reader.field === field) return reader;
+    reader.skip();
+  }
+  return undefined;
+}
+
+/** The same with the drain as it was ordered. */
+export function conditionOf(view: Uint8Array): InstanceCondition | undefined {
+  const stored = storedConditionOf(view);
+  return stored && { ...stored, drain: stored.drain && decodeDrain(stored.drain) };
+}
+
+/** It is up, its check does not fail, and no drain covers it. */
+export function isCallable(view: Uint8Array): boolean {
+  return storedConditionOf(view) === undefined && statusOf(specOf(view)) === statusUp;
+}
+
+/** The same, whatever its check says. */
+export function isOffered(view: Uint8Array): boolean {
+  return storedConditionOf(view)?.drain === undefined && statusOf(specOf(view)) === statusUp;
+}
+
+/**
+ * As `metaOf`, for a view that comes from outside the process: throws InvariantError unless `writeView` gives it. That
+ * is known without writing it again: the reader takes numbers in their shortest form only, and each field is where it
+ * is written, once, and not zero. A start checks every view there is and was: it must be cheap.
+ */
+export function checkedMetaOf(view: Uint8Array): InstanceMeta {
+  const meta = decodeStrictly('instance view', view, (reader) => {
+    assert(nextField(reader) === specField && reader.wireType === 2, 'instance view: spec expected');
+    reader.skip();
+    assert(nextField(reader) === metaField, 'instance view: meta expected');
+    const found = readMeta(reader.message(), true);
+    let field = nextField(reader);
+    if (field === conditionField) {
+      checkCondition(reader.bytes());
+      field = nextField(reader);
+    }
+    if (field === 0) return found;
+    assert(field === routeField, 'instance view: condition or route expected');
+    const route = reader.bytes();
+    viewWriter.reset();
+    const written = routeMark.write(viewWriter, routeMark.read(new WireReader(route))).finish();
+    assert(Buffer.compare(written, route) === 0, 'route mark: not as this version writes it');
+    return found;
+  });
+  assertRevisions(meta);
+  return meta;
+}
+
+function assertRevisions({ createRevision, incarnation, modifyRevision, specRevision }: InstanceMeta): void {
+  assert(
+    createRevision <= incarnation && incarnation <= modifyRevision,
+    () => `instance created at ${createRevision}, incarnation ${incarnation}, at ${modifyRevision}`,
+  );
+  assert(
+    specRevision === 0 || (incarnation <= specRevision && specRevision < modifyRevision),
+    () => `spec of ${specRevision} in an instance of ${incarnation}, changed at ${modifyRevision}`,
+  );
+}
+
+/** 0 at the end. */
+function nextField(reader: WireReader): number {
+  return reader.next() ? reader.field : 0;
+}
+
+/** @param isChecked Whether anything that `writeView` would not write is a broken invariant. */
+function readMeta(reader: WireReader, isChecked: boolean): InstanceMeta {
+  let last = 0;
+  let incarnation = 0;
+  let createRevision = 0;
+  let modifyRevision = 0;
+  let createTimeMs = 0;
+  let modifyTimeMs = 0;
+  let leaseId = 0;
+  let specRevision = 0;
+  while (reader.next()) {
+    const value = reader.uint();
+    assert(!isChecked || (value > 0 && reader.field > last), 'instance meta: not as this version writes it');
+    last = reader.field;
+    if (reader.field === 1) incarnation = value;
+    else if (reader.field === 2) createRevision = value;
+    else if (reader.field === 3) modifyRevision = value;
+    else if (reader.field === 4) createTimeMs = value;
+    else if (reader.field === 5) modifyTimeMs = value;
+    else if (reader.field === 6) leaseId = value;
+    else {
+      assert(reader.field === 7, () => `instance meta: unknown field ${reader.field}`);
+      specRevision = value;
+    }
+  }
+  return { incarnation, createRevision, modifyRevision, createTimeMs, modifyTimeMs, leaseId, specRevision };
+}

@@ -1,0 +1,290 @@
+import { assert, must } from '../../base/assert.ts';
+import { WireReader } from '../../base/encoding/wire-reader.ts';
+import { WireWriter } from '../../base/encoding/wire-writer.ts';
+import { begin, causes, ChangeChecker, decodeEvent, readRevision, ServiceNumbers } from './codecs/history-record.ts';
+import type { RecordPacker, ServiceName } from './interfaces.ts';
+import { historyKey } from './keys.ts';
+import type { PersistedRecords } from './persistence/persisted-records.ts';
+import { RecordQueue } from './collections/record-queue.ts';
+import { RunReader, RunWriter } from './persistence/record-run.ts';
+import { SequenceList } from './collections/sequence-list.ts';
+import type { ChangeCause, ChangeEvent, InstanceName, RemovalCause } from './types.ts';
+
+const keyBytes = historyKey(0, 0).length;
+const writer = new WireWriter();
+
+export interface HistoryBounds {
+  readonly historyRevisionsMax: number;
+  readonly historyBytesMax: number;
+  readonly historyTrimmedMin: number;
+}
+
+interface Removal {
+  readonly revision: number;
+  readonly name: InstanceName;
+  readonly cause: RemovalCause;
+  readonly reason: string;
+  readonly before: Uint8Array;
+}
+
+interface OfNamespace {
+  readonly all: SequenceList;
+  readonly services: Map<string, SequenceList>;
+}
+
+/** Where the records of one service are entered. */
+interface Lists {
+  readonly all: SequenceList;
+  readonly own: SequenceList;
+}
+
+/**
+ * The changes of the last revisions, bounded in revisions and bytes; part of the persisted state. Views are copies of
+ * its own, so the arenas may drop theirs at any time.
+ *
+ * The key of a record is its revision and its place within it. A revision is forgotten as a whole: the floor rises at
+ * once, though its records go a few with each command, so that no command has to drop very many.
+ */
+export class History {
+  readonly #bounds: HistoryBounds;
+  readonly #records: PersistedRecords;
+  readonly #queue = new RecordQueue(0);
+  /** Sequences of the records by namespace and service. */
+  readonly #namespaces = new Map<string, OfNamespace>();
+  #checker = new ChangeChecker();
+  /** During a load: the lists of each service, by its number in the runs. */
+  #numbered: Lists[] = [];
+  #floor = 0;
+  /** Revisions above the floor that have changed instances: those of other tables do not count. */
+  #revisions = 0;
+  #revision = 0;
+  /** Of the oldest and the newest record within their revisions. */
+  #firstIndex = 0;
+  #lastIndex = -1;
+
+  constructor(bounds: HistoryBounds, records: PersistedRecords) {
+    this.#bounds = bounds;
+    this.#records = records;
+  }
+
+  /** Changes of (floor, revision] are known. */
+  get floor(): number {
+    return this.#floor;
+  }
+
+  /** Adds a put; returns both views in memory that is never written again. */
+  put(
+    revision: number,
+    name: InstanceName,
+    view: Uint8Array,
+    before: Uint8Array | undefined,
+    by?: ChangeCause,
+  ): { readonly kept: Uint8Array; readonly before: Uint8Array | undefined } {
+    begin(writer, revision, 'put', name, by).byte(before === undefined ? 0 : 1);
+    if (before !== undefined) writer.sized(before);
+    const beforeEnd = writer.length;
+    writer.sized(view);
+    const kept = this.#add(revision, name);
+    return {
+      kept: kept.subarray(kept.length - view.length),
+      before: before === undefined ? undefined : kept.subarray(beforeEnd - before.length, beforeEnd),
+    };
+  }
+
+  /** Adds a delete; returns what was there in memory that is never written again. */
+  delete({ revision, name, cause, reason, before }: Removal, by?: ChangeCause): Uint8Array {
+    begin(writer, revision, 'delete', name, by).byte(causes.indexOf(cause)).sizedString(reason).sized(before);
+    const kept = this.#add(revision, name);
+    return kept.subarray(kept.length - before.length);
+  }
+
+  /** Forgets the oldest until the bounds hold, or enough is done for a command that added so many records. */
+  trim(added: number): void {
+    const countMax = this.#bounds.historyTrimmedMin + 2 * added;
+    for (let left = countMax; left > 0 && this.#mustForget(); left -= 1) this.#forgetFirst();
+  }
+
+  /** At this revision no instance changes, but a record of another table. */
+  pass(revision: number): void {
+    if (revision === this.#revision) return;
+    this.#revision = revision;
+    this.#lastIndex = -1;
+  }
+
+  remembers(namespace: string, service: string): boolean {
+    const last = this.#namespaces.get(namespace)?.services.get(service)?.last;
+    return last !== undefined && this.#revisionAt(last) > this.#floor;
+  }
+
+  /** All services that it remembers. Changes may come meanwhile. */
+  *remembered(): Generator<ServiceName, void, undefined> {
+    for (const [namespace, { services }] of this.#namespaces) {
+      for (const service of services.keys()) if (this.remembers(namespace, service)) yield { namespace, service };
+    }
+  }
+
+  /**
+   * Changes in (from, to] of one service, or of a namespace where service is ''; the first is found by bisection, and
+   * no others are looked at. Use the result before the next change: what is forgotten meanwhile is an invariant broken.
+   */
+  *changes(namespace: string, service: string, from: number, to: number): Generator<ChangeEvent, void, undefined> {
+    const found = this.#namespaces.get(namespace);
+    const sequences = service === '' ? found?.all : found?.services.get(service);
+    if (sequences === undefined) return;
+    const start = sequences.firstWhere((sequence) => this.#revisionAt(sequence) > from);
+    for (let at = start; at < sequences.count; at += 1) {
+      const event = decodeEvent(this.#queue.get(sequences.at(at)));
+      if (event.revision > to) return;
+      yield event;
+    }
+  }
+
+  /** The changes of one service before a revision, the last one first. Use them before the next change. */
+  *latest(namespace: string, service: string, before: number): Generator<ChangeEvent, void, undefined> {
+    const sequences = this.#namespaces.get(namespace)?.services.get(service);
+    if (sequences === undefined) return;
+    const end = sequences.firstWhere((sequence) => this.#revisionAt(sequence) >= before);
+    for (let at = end - 1; at >= 0; at -= 1) {
+      const event = decodeEvent(this.#queue.get(sequences.at(at)));
+      if (event.revision <= this.#floor) return;
+      yield event;
+    }
+  }
+
+  /** All changes: see `HeldRange`. */
+  *pack(packer: RecordPacker): Iterable<void> {
+    const { first, next } = this.#queue;
+    if (first === next) return;
+    if (packer.add(historyKey(this.#revisionAt(first), this.#firstIndex), this.#queue.get(first))) yield;
+    const run = new RunWriter(packer);
+    const services = new ServiceNumbers();
+    for (let sequence = first + 1; sequence < next; sequence += 1) {
+      const record = this.#queue.get(sequence);
+      if (run.add(services.of(record), record)) yield;
+    }
+    if (run.end()) yield;
+  }
+
+  /**
+   * A record from the store, in order.
+   *
+   * @param mayPass There may be revisions that have changed no instance.
+   */
+  load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
+    const service = this.#checker.check(record, revision);
+    if (this.#queue.count === 0) {
+      // What is there of a revision that has lost its first records is forgotten already.
+      this.#floor = index === 0 ? revision - 1 : revision;
+      this.#firstIndex = index;
+    } else {
+      const follows = revision === this.#revision ? index === this.#lastIndex + 1 : index === 0;
+      const isNear = revision >= this.#revision && (mayPass || revision <= this.#revision + 1);
+      assert(follows && isNear, () => `history: ${revision}/${index} loaded out of order`);
+    }
+    if (index === 0) this.#revisions += 1;
+    this.#revision = revision;
+    this.#lastIndex = index;
+    this.#enter(service);
+    this.#queue.append(record);
+  }
+
+  /** A run that follows the loaded records. Keeps its memory, and returns the stored size of its records. */
+  loadRun(run: Uint8Array, mayPass: boolean): number {
+    let storedBytes = 0;
+    let sequence = this.#queue.next;
+    for (const entry = new RunReader(run); entry.next(); sequence += 1) {
+      const { end, number, start } = entry;
+      const revision = readRevision(new WireReader(run, start, end));
+      if (revision !== this.#revision) {
+        assert(mayPass ? revision > this.#revision : revision === this.#revision + 1, 'history out of order');
+        this.#revisions += 1;
+        this.pass(revision);
+      }
+      this.#lastIndex += 1;
+      if (number === this.#numbered.length)
+        this.#numbered.push(this.#listsOf(decodeEvent(run.subarray(start, end)).name));
+      const { all, own } = must(this.#numbered[number], 'service of a change');
+      all.push(sequence);
+      own.push(sequence);
+      storedBytes += keyBytes + end - start;
+    }
+    this.#queue.adopt(run);
+    return storedBytes;
+  }
+
+  /** After a load: the history ends where the state stands; an empty one begins there. */
+  finishLoad(revision: number, mayPass = false): void {
+    // Frees the names that the load has met.
+    this.#checker = new ChangeChecker();
+    this.#numbered = [];
+    if (this.#queue.count === 0) {
+      this.#floor = revision;
+      this.#revision = revision;
+    }
+    if (mayPass) this.pass(revision);
+    assert(this.#revision === revision, () => `history ends at ${this.#revision}, the state at ${revision}`);
+  }
+
+  /** Takes what the writer holds. */
+  #add(revision: number, name: InstanceName): Uint8Array {
+    assert(revision === this.#revision || revision === this.#revision + 1, 'history skips a revision');
+    this.#lastIndex = revision === this.#revision ? this.#lastIndex + 1 : 0;
+    if (this.#lastIndex === 0) this.#revisions += 1;
+    this.#revision = revision;
+    this.#enter(name);
+    const record = this.#queue.push(writer.peek());
+    this.#records.changed(historyKey(revision, this.#lastIndex), undefined, record);
+    return record;
+  }
+
+  /** The next record of the queue is of this service. */
+  #enter(name: ServiceName): void {
+    const { all, own } = this.#listsOf(name);
+    all.push(this.#queue.next);
+    own.push(this.#queue.next);
+  }
+
+  #listsOf({ namespace, service }: ServiceName): Lists {
+    let found = this.#namespaces.get(namespace);
+    if (found === undefined) {
+      found = { all: new SequenceList(), services: new Map() };
+      this.#namespaces.set(namespace, found);
+    }
+    let sequences = found.services.get(service);
+    if (sequences === undefined) {
+      sequences = new SequenceList();
+      found.services.set(service, sequences);
+    }
+    return { all: found.all, own: sequences };
+  }
+
+  #mustForget(): boolean {
+    if (this.#queue.count === 0) return false;
+    return (
+      this.#firstIndex > 0 ||
+      this.#revisions > this.#bounds.historyRevisionsMax ||
+      this.#queue.bytes > this.#bounds.historyBytesMax
+    );
+  }
+
+  #forgetFirst(): void {
+    const sequence = this.#queue.first;
+    const record = this.#queue.get(sequence);
+    const { revision, name } = decodeEvent(record);
+    if (this.#firstIndex === 0) this.#revisions -= 1;
+    this.#floor = revision;
+    this.#records.forgotten(historyKey(revision, this.#firstIndex), record);
+    const found = this.#namespaces.get(name.namespace);
+    const sequences = found?.services.get(name.service);
+    assert(found?.all.shift() === sequence && sequences?.shift() === sequence, 'history out of order');
+    if (sequences.count === 0) found.services.delete(name.service);
+    if (found.all.count === 0) this.#namespaces.delete(name.namespace);
+    this.#queue.shift();
+    const isSame = this.#queue.count > 0 && this.#revisionAt(this.#queue.first) === revision;
+    this.#firstIndex = isSame ? this.#firstIndex + 1 : 0;
+  }
+
+  #revisionAt(sequence: number): number {
+    return readRevision(new WireReader(this.#queue.get(sequence)));
+  }
+}

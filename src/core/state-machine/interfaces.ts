@@ -1,0 +1,219 @@
+import type { TableChange, TableReader } from './tables/table.ts';
+import type { ApplyOutcome, ChangeEvent, CommandResult, InstanceName, LostInstance } from './types.ts';
+
+export interface TableSize {
+  /** Records in the scopes that are followed. */
+  readonly followed: number;
+  /** Of all records, with their names. */
+  readonly bytes: number;
+}
+
+/** One of the further tables with its last changes, as applied. */
+export interface TableHistory extends TableReader {
+  /** Changes behind this revision are known. */
+  readonly floor: number;
+  readonly size: TableSize;
+  /** Whether an encoded command makes room, and adds nothing. */
+  onlyRemoves(command: Uint8Array): boolean;
+  /** What an encoded command says, for people. Throws InvariantError for anything that the table does not read. */
+  readCommand(command: Uint8Array): unknown;
+  /** Bytes of records that an encoded command may move. */
+  movedBytes(command: Uint8Array): number;
+  /** The last revision that has changed any scope that is followed; 0 where none is known. */
+  readonly lastChangedAt: number;
+  /** The last revision that has changed a scope; 0 where none is known. */
+  changedAt(scope: string): number;
+  /** Changes of one scope or of all in (from, to], in order. Requires from >= floor. Valid until the next change. */
+  changes(scope: string | undefined, from: number, to: number): Iterable<TableChange>;
+}
+
+/** Where the state stands. */
+export interface StatePosition {
+  readonly index: number;
+  readonly term: number;
+  readonly revision: number;
+  /** Sum of the milliseconds that entries carried: the clock of every duration in apply. */
+  readonly replicatedTimeMs: number;
+}
+
+/** Where a cluster stood when it was made from a backup, or from the last member of another. */
+export interface Restored {
+  readonly revision: number;
+  readonly replicatedTimeMs: number;
+}
+
+/** What an entry of the log says to the state. */
+export interface AppliedEntry {
+  readonly index: number;
+  readonly term: number;
+  readonly data: Uint8Array;
+  /** The entry raises the feature level to this; one that does not raise it changes nothing. */
+  readonly featureLevel?: number;
+}
+
+/** The changed keys as of exactly one applied index; taken once per flush. */
+export interface FrozenChanges {
+  readonly position: StatePosition;
+  readonly stateHash: string;
+  /** Number of keys and bytes held until `releaseFrozen`. */
+  readonly keys: number;
+  readonly bytes: number;
+  /** Keys with their new value, undefined for removed. */
+  changes(): Iterable<{ readonly key: string; readonly value: Uint8Array | undefined }>;
+}
+
+export interface RecordPacker {
+  /** Copies the value. True: the packer is full, and must be emptied before the next record. */
+  add(key: string, value: Uint8Array): boolean;
+}
+
+/** All records whose keys begin with `prefix`. Use them before the next change. */
+export interface HeldRange {
+  readonly prefix: string;
+  /** Adds them in byte order of keys, most of them as runs (record-run.ts), and yields whenever the packer is full. */
+  pack(packer: RecordPacker): Iterable<void>;
+}
+
+export interface LeaseInfo {
+  readonly leaseId: number;
+  readonly epoch: number;
+  readonly ttlMs: number;
+  readonly ended: boolean;
+  readonly instances: number;
+}
+
+export interface SessionInfo {
+  readonly sessionId: number;
+  readonly attachment: number;
+  readonly lastSequence: number;
+  readonly ttlMs: number;
+  readonly instances: number;
+  /** In key byte order, at most `lostPerSessionMax`. */
+  readonly lost: readonly LostInstance[];
+  /** More were lost than are remembered. */
+  readonly moreLost: boolean;
+}
+
+export interface ServiceName {
+  readonly namespace: string;
+  readonly service: string;
+}
+
+export interface ServiceSummary extends ServiceName {
+  readonly instances: number;
+  readonly modifyRevision: number;
+}
+
+export interface NamespaceSummary {
+  readonly namespace: string;
+  readonly services: number;
+}
+
+/**
+ * The replicated registry. Pure and synchronous: equal entries give equal state, results and hash on every member.
+ * Reads between two `apply` calls see exactly one revision.
+ */
+export interface Registry {
+  readonly position: StatePosition;
+  /** Of what the cluster writes, as of `position`: see base/feature-levels.ts. */
+  readonly featureLevel: number;
+  /** At which the cluster was made from the state of another one: see restored-state.ts; undefined: it was not. */
+  readonly restored: Restored | undefined;
+  /** Of the lease that is granted next; ids only rise. */
+  readonly nextLeaseId: number;
+  /** 32 hex digits over the whole state as of `position`. */
+  stateHash(): string;
+  /**
+   * Applies the entry that follows `position.index`. Empty data changes nothing but the position. Throws
+   * InvariantError where the bytes are not what this version writes (the member halts: design, Versions).
+   */
+  apply(entry: AppliedEntry): ApplyOutcome;
+
+  /**
+   * Loading from a store: begin, add in key byte order, finish. Only on a new object. Adding throws StorageError
+   * 'refused' where the state has a feature level that this build does not support, before it reads any further.
+   *
+   * @param knownHash The hash of the records, which is then not computed: the caller must check it in another way.
+   */
+  beginLoad(position: Pick<StatePosition, 'index' | 'term' | 'revision'>, knownHash?: string): void;
+  /** Copies what it keeps of the value, so the caller may reuse that memory. */
+  addLoaded(key: string, value: Uint8Array): void;
+  /**
+   * The same, and much faster, for a key that stands directly between its length (four bytes, big endian) and its
+   * value. With a known hash it also takes a run.
+   */
+  addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void;
+  finishLoad(): { readonly stateHash: string };
+  /** The records that memory holds as they are stored, in order of their prefixes: instances and their history. */
+  heldRanges(): readonly HeldRange[];
+
+  /** Changed since the last freeze. At most one frozen set at a time; release it when durable (on failure: crash). */
+  freeze(): FrozenChanges;
+  releaseFrozen(): void;
+  /** The changes that the store may lack as of `position`. Unlike `freeze`, it changes nothing. */
+  unflushed(): ReturnType<FrozenChanges['changes']>;
+  /** Bytes of all keys and values that the state has on disk. */
+  readonly storedBytes: number;
+  /** Bytes of keys and values changed and not yet released. */
+  readonly unflushedBytes: number;
+
+  /** Encoded InstanceViews of one service in byte order of ids, from `afterId` (exclusive, '' = start). */
+  views(
+    namespace: string,
+    service: string,
+    afterId: string,
+    countMax: number,
+    bytesMax: number,
+  ): { readonly views: readonly Uint8Array[]; readonly lastId: string; readonly more: boolean };
+  /** All ids of a service with their views are reachable by `views`; this is one of them. */
+  view(namespace: string, service: string, id: string): Uint8Array | undefined;
+  incarnationOf(namespace: string, service: string, id: string): number | undefined;
+  /** Has instances, or the history still remembers one. */
+  isKnown(namespace: string, service: string): boolean;
+  /** The services that the history remembers, also those without instances. Changes may come meanwhile. */
+  remembered(): Iterable<ServiceName>;
+  services(
+    namespace: string,
+    prefix: string,
+    afterService: string,
+    countMax: number,
+  ): { readonly services: readonly ServiceSummary[]; readonly more: boolean };
+  /** Those with instances, in byte order, that begin with `prefix` and come after `afterNamespace`. */
+  namespaces(
+    prefix: string,
+    afterNamespace: string,
+    countMax: number,
+  ): { readonly namespaces: readonly NamespaceSummary[]; readonly more: boolean };
+  lease(leaseId: number): LeaseInfo | undefined;
+  /** The first of them in byte order of their keys; none if the lease is not there. */
+  leaseInstances(leaseId: number, countMax: number): readonly InstanceName[];
+  /** The identity that has opened a lease; '': it is anybody's, or not there. */
+  leaseOwner(leaseId: number): string;
+  /** Live leases, ascending by id, those above `afterLeaseId`; at most `countMax`. Changes may come between calls. */
+  liveLeases(afterLeaseId: number, countMax: number): readonly LeaseInfo[];
+  /** Undefined where it has ended. */
+  session(sessionId: number): SessionInfo | undefined;
+  /** Ended leases that still hold instances (to be reaped). */
+  endedLeases(): Iterable<LeaseInfo>;
+  counts(): {
+    readonly services: number;
+    readonly instances: number;
+    readonly leases: number;
+    readonly sessions: number;
+  };
+
+  /** A table beside the instances. Throws InvariantError where this build has none of this name. */
+  table(name: string): TableHistory;
+
+  /** The oldest revision from which changes are still known: history holds (floor, position.revision]. */
+  readonly historyFloor: number;
+  /**
+   * Changes in (from, to] of one service, or of a whole namespace where service is ''. Requires from >= historyFloor
+   * and to <= position.revision. In order, whole revisions.
+   */
+  changes(namespace: string, service: string, from: number, to: number): Iterable<ChangeEvent>;
+  /** What the history has of a service before a revision, the last change first. Use it before the next change. */
+  latestChanges(namespace: string, service: string, before: number): Iterable<ChangeEvent>;
+}
+
+export type { ApplyOutcome, ChangeEvent, CommandResult };

@@ -1,0 +1,100 @@
+import { assert, must } from '../../../base/assert.ts';
+import { tablesLevel } from '../../../base/feature-levels.ts';
+import type { StateParts } from '../apply/apply-turn.ts';
+import { historyPlaceAt, instanceKey, instancePrefix } from '../keys.ts';
+import { isInstanceIdAt, standsAt } from './loaded-names.ts';
+import { LoadedView } from './loaded-view.ts';
+import { RunReader } from './record-run.ts';
+import type { ServiceArena } from '../collections/service-arena.ts';
+import { keyLengthBytes } from './state-hash.ts';
+import type { InstanceName } from '../types.ts';
+
+/**
+ * Loads instances and their history, which are most of a large state. The first record of a service, and of the
+ * history, begins a group. The others are read where they lie: strings and objects would be most of the cost.
+ */
+export class BulkLoader {
+  readonly #parts: StateParts;
+  readonly #view = new LoadedView();
+  /** What the last record belongs to. Undefined: neither a service nor the history. */
+  #group: ServiceArena | 'history' | undefined;
+  /** Of the keys of that service. Made for its second instance. */
+  #prefix: Uint8Array | undefined;
+
+  constructor(parts: StateParts) {
+    this.#parts = parts;
+  }
+
+  instance(name: InstanceName, view: Uint8Array): void {
+    this.#checkView(view, 0, view.length);
+    const arena = this.#parts.catalog.obtain(name.namespace, name.service);
+    arena.append(name.id, view);
+    this.#enter(arena, arena.count - 1);
+    this.#group = arena;
+    this.#prefix = undefined;
+  }
+
+  history(revision: number, index: number, record: Uint8Array): void {
+    const { counters, history } = this.#parts;
+    history.load(revision, index, record, counters.featureLevel >= tablesLevel);
+    this.#group = 'history';
+  }
+
+  /**
+   * Loads a packed record if it continues the group, and returns the bytes that the hash covers. Undefined: it has
+   * loaded nothing, and the group is over.
+   */
+  continued(block: Buffer, blockKeyAt: number, blockValueAt: number, blockEnd: number): Uint8Array | undefined {
+    const group = this.#group;
+    if (group === undefined) return undefined;
+    // Once for each record: the getter is a call into V8.
+    const { buffer } = block;
+    const offset = block.byteOffset + blockKeyAt - keyLengthBytes;
+    const valueAt = keyLengthBytes + blockValueAt - blockKeyAt;
+    const end = keyLengthBytes + blockEnd - blockKeyAt;
+    const bytes = new Uint8Array(buffer, offset, end);
+    if (group === 'history') {
+      const place = historyPlaceAt(bytes, keyLengthBytes, valueAt);
+      if (place === undefined) return (this.#group = undefined);
+      this.history(place.revision, place.index, new Uint8Array(buffer, offset + valueAt, end - valueAt));
+      return bytes;
+    }
+    this.#prefix ??= new Uint8Array(Buffer.from(instanceKey(group.namespace, group.service, ''), 'latin1'));
+    const idAt = keyLengthBytes + this.#prefix.length;
+    const isOfGroup = isInstanceIdAt(bytes, idAt, valueAt) && standsAt(this.#prefix, bytes, keyLengthBytes);
+    if (!isOfGroup) return (this.#group = undefined);
+    this.#checkView(bytes, valueAt, end);
+    group.appendJoined(new Uint8Array(buffer, offset + idAt, end - idAt), valueAt - idAt);
+    this.#enter(group, group.count - 1);
+    return bytes;
+  }
+
+  /** Loads a run of the flat file. Returns the stored size of its records. */
+  run(bytes: Buffer): number {
+    const { counters, history } = this.#parts;
+    const group = must(this.#group, 'record before a run');
+    if (group === 'history') return history.loadRun(new Uint8Array(bytes), counters.featureLevel >= tablesLevel);
+    group.appendRun(bytes);
+    const prefixBytes = instancePrefix.length + group.prefix.length;
+    let storedBytes = 0;
+    for (const entry = new RunReader(bytes); entry.next(); ) {
+      const idAt = entry.start + 1;
+      this.#checkView(bytes, idAt + (bytes[entry.start] as number) + 1, entry.end);
+      this.#enter(group, entry.number);
+      storedBytes += prefixBytes + entry.end - idAt;
+    }
+    return storedBytes;
+  }
+
+  #checkView(bytes: Uint8Array, start: number, end: number): void {
+    this.#view.check(bytes, start, end);
+    assert(this.#view.modifyRevision <= this.#parts.counters.revision, 'instance from the future');
+  }
+
+  /** The instance whose view was checked last has this slot. */
+  #enter(arena: ServiceArena, slot: number): void {
+    const { leaseId, modifyRevision } = this.#view;
+    this.#parts.catalog.countLoaded(arena, modifyRevision);
+    if (leaseId !== 0) this.#parts.leases.attachLoaded(leaseId, arena, slot);
+  }
+}

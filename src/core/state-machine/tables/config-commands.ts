@@ -1,0 +1,110 @@
+import { assert } from '../../../base/assert.ts';
+import { encoded, type Shape, text, variant } from '../../../base/encoding/record-shape.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import {
+  changeKeys,
+  changesShape,
+  commandShape,
+  type ConfigCommand,
+  configTableName,
+  type ConfigResult,
+  movedBytes,
+  resultShape,
+  versionsScope,
+} from './config-table.ts';
+import {
+  endSession,
+  type EndSessionCommand,
+  endSessionShape,
+  keySessionsScope,
+  openSession,
+  type OpenSessionCommand,
+  openSessionShape,
+} from './key-sessions.ts';
+import {
+  makeSteps,
+  onlyDeletes,
+  stepBytes,
+  type StepsCommand,
+  stepsResultShape,
+  stepsShape,
+  type StepsResult,
+} from './key-steps.ts';
+import { isNamespace } from '../names.ts';
+import type { Table } from './table.ts';
+
+/** What clients of Consul change. */
+export type KeyCommand = StepsCommand | OpenSessionCommand | EndSessionCommand;
+
+/** Its changes are held in memory and on disk, so that watches can resume. */
+const changeBytesMax = 64 * 1024 * 1024;
+const keyCommandShape = variant<KeyCommand>('change of keys', {
+  steps: stepsShape,
+  'open-session': openSessionShape,
+  'end-session': endSessionShape,
+});
+
+/** The first form begins with a namespace, which is never empty. */
+const anyCommandShape: Shape<ConfigCommand | KeyCommand> = {
+  write: (writer, command) => {
+    if (!('kind' in command)) return commandShape.write(writer, command);
+    text.write(writer, '');
+    return keyCommandShape.write(writer, command);
+  },
+  read: (reader) => {
+    const namespace = text.read(reader);
+    if (namespace === '') return keyCommandShape.read(reader);
+    assert(isNamespace(namespace), 'a namespace that cannot be');
+    return { namespace, ...changesShape.read(reader) };
+  },
+};
+
+/**
+ * Keys with their values, and the sessions that hold some. Records, by scope:
+ *
+ *   =NAMESPACE          by key: its present version
+ *   versions:NAMESPACE  by key and version: the former ones, and deletions
+ *   deleted             by revision, namespace and key: the bytes of its versions, which go first if there are too many
+ *   total               one record, `deleted`
+ *   sessions            by lease
+ *   held:LEASE          by namespace and key: what a session holds
+ *   delays              by namespace and key: until when no session gets it
+ *   delayends           the same by time
+ */
+export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | StepsResult> = {
+  name: configTableName,
+  commands: anyCommandShape,
+  results: {
+    write: (writer, result) => {
+      if ('rows' in result) stepsResultShape.write(writer, result);
+      else resultShape.write(writer, result);
+    },
+  },
+  changeBytesMax,
+  isFollowed: (scope) => scope.startsWith('=') || scope === keySessionsScope,
+  isNumbered: (scope) => scope.startsWith(versionsScope('')),
+  onlyRemoves: (command) => {
+    if (!('kind' in command)) return [...command.then, ...command.otherwise].every(({ kind }) => kind === 'delete');
+    return command.kind === 'end-session' || (command.kind === 'steps' && onlyDeletes(command));
+  },
+  movedBytes: (table, command) => {
+    if ('kind' in command) return command.kind === 'steps' ? stepBytes(table, command) : 0;
+    const moved = [...command.then, ...command.otherwise].map((each) => movedBytes(table, command.namespace, each));
+    return moved.reduce((sum, each) => sum + each, 0);
+  },
+  apply: (turn, command) => {
+    if (!('kind' in command)) return changeKeys(turn, command);
+    if (command.kind === 'steps') return makeSteps(turn, command);
+    if (command.kind === 'end-session') endSession(turn, command);
+    else if (!openSession(turn, command)) return { failures: [{ step: 0, problem: 'no-session', found: 0 }], rows: [] };
+    return { failures: [], rows: [] };
+  },
+};
+
+export function encodeKeyCommand(command: KeyCommand): Uint8Array {
+  return encoded(anyCommandShape, command);
+}
+
+export function decodeStepsResult(result: Uint8Array): StepsResult {
+  return decodeStrictly('result of steps', result, (reader) => stepsResultShape.read(reader));
+}

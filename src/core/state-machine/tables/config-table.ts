@@ -1,0 +1,456 @@
+import { assert, must } from '../../../base/assert.ts';
+import { isLockFlags } from '../../../base/key-flags.ts';
+import {
+  bytes,
+  checked,
+  encoded,
+  fields,
+  flag,
+  listOf,
+  type Shape,
+  text,
+  variant,
+  varint,
+} from '../../../base/encoding/record-shape.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
+import { isNamespace } from '../names.ts';
+import { numberedId, numberIn } from './numbered-ids.ts';
+import { recordsWith, type TableReader, type TableRecord, type TableTurn } from './table.ts';
+
+/** Part of the format: a member halts at a command beyond these bounds. */
+export const configBounds = {
+  keyBytesMax: 512,
+  /** Comparisons and operations of one change. */
+  operationsMax: 128,
+} as const;
+
+/** Who has made a version, from where and why. */
+export interface ConfigAuthor {
+  readonly identity: string;
+  readonly origin: string;
+  readonly reason: string;
+}
+
+/** What sessions have of a key. */
+export interface KeyHold {
+  /** The lease of the session that holds it; 0: none does. */
+  readonly leaseId: number;
+  /** How often a session has got it. */
+  readonly lockIndex: number;
+}
+
+/** One version of a key. */
+export interface ConfigVersion extends ConfigAuthor {
+  readonly version: number;
+  readonly value: Uint8Array;
+  readonly flags: Uint64;
+  /** Undefined: no session has had it, and Consul's clients have given it no flags. */
+  readonly hold: KeyHold | undefined;
+  readonly isSecret: boolean;
+  readonly isDeleted: boolean;
+  /** Unix ms, for people. */
+  readonly timeMs: number;
+}
+
+export interface ConfigKey extends ConfigVersion {
+  readonly key: string;
+  readonly createRevision: number;
+  readonly modifyRevision: number;
+}
+
+export type ConfigOperation =
+  | {
+      readonly kind: 'put';
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly flags: number;
+      readonly isSecret: boolean;
+    }
+  /** As `put`, but the flags may have 64 bits, and 0 clears those of Consul's clients. Needs 'exact-flags'. */
+  | {
+      readonly kind: 'put-exact';
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly flags: Uint64;
+      readonly isSecret: boolean;
+    }
+  | { readonly kind: 'delete'; readonly key: string }
+  /** Gives the key the value of this version; 0: of the last one before the present one. */
+  | { readonly kind: 'restore'; readonly key: string; readonly version: number };
+
+export interface ConfigComparison {
+  readonly key: string;
+  /** That the key must have; 0: it must not be there. */
+  readonly version: number;
+}
+
+export interface ConfigCommand {
+  readonly namespace: string;
+  readonly compare: readonly ConfigComparison[];
+  readonly then: readonly ConfigOperation[];
+  readonly otherwise: readonly ConfigOperation[];
+}
+
+export interface ConfigResult {
+  /** Whether all comparisons held. */
+  readonly succeeded: boolean;
+  /** For each operation that was made. */
+  readonly outcomes: readonly {
+    /** Of the key now; 0: there was nothing to delete or to restore. */
+    readonly version: number;
+    readonly isChanged: boolean;
+  }[];
+}
+
+export const configTableName = 'config';
+const { keyBytesMax, operationsMax } = configBounds;
+export const heldScopeStart = 'held:';
+const deletedScope = 'deleted';
+const totalScope = 'total';
+const totalId = 'deleted';
+const nothing = new Uint8Array(0);
+
+export const keyShape = checked(text, (value) => {
+  assert(/^[!-~]+$/.test(value) && value.length <= keyBytesMax, 'a key that cannot be');
+});
+export const namespaceShape = checked(text, (value) => assert(isNamespace(value), 'a namespace that cannot be'));
+/** 0 to 2^64-1. */
+export const wideNumber: Shape<Uint64> = {
+  write: (writer, value) => {
+    const whole = BigInt(value);
+    writer.varint(Number(whole >> 32n)).varint(Number(whole & 0xffff_ffffn));
+  },
+  read: (reader) => {
+    const [high, low] = [reader.varint(), reader.varint()];
+    assert(high < 2 ** 32 && low < 2 ** 32, 'a number above 64 bits');
+    const value = (BigInt(high) << 32n) | BigInt(low);
+    return value > BigInt(Number.MAX_SAFE_INTEGER) ? value : Number(value);
+  },
+};
+const operations = checked(
+  listOf(
+    variant<ConfigOperation>('change of a key', {
+      put: fields({ key: keyShape, value: bytes, flags: varint, isSecret: flag }),
+      delete: fields({ key: keyShape }),
+      restore: fields({ key: keyShape, version: varint }),
+      'put-exact': fields({ key: keyShape, value: bytes, flags: wideNumber, isSecret: flag }),
+    }),
+    operationsMax,
+  ),
+  (all) => assert(new Set(all.map((each) => each.key)).size === all.length, 'a change writes a key twice'),
+);
+/** Of a command, behind its namespace. */
+export const changesShape = fields<Omit<ConfigCommand, 'namespace'>>({
+  compare: listOf(fields<ConfigComparison>({ key: keyShape, version: varint }), operationsMax),
+  then: operations,
+  otherwise: operations,
+});
+export const commandShape: Pick<Shape<ConfigCommand>, 'write'> = {
+  write: (writer, command) => {
+    namespaceShape.write(writer, command.namespace);
+    changesShape.write(writer, command);
+  },
+};
+export const resultShape = fields<ConfigResult>({
+  succeeded: flag,
+  outcomes: listOf(fields({ version: varint, isChanged: flag }), operationsMax),
+});
+/** Of every version. */
+const commonShape = fields<Omit<ConfigVersion, 'hold' | 'flags'> & { readonly flags: number }>({
+  version: varint,
+  flags: varint,
+  isSecret: flag,
+  isDeleted: flag,
+  timeMs: varint,
+  identity: text,
+  origin: text,
+  reason: text,
+  value: bytes,
+});
+/** Stands behind it where there is a hold. */
+const heldShape = fields<KeyHold & Pick<ConfigVersion, 'flags'>>({
+  flags: wideNumber,
+  leaseId: varint,
+  lockIndex: varint,
+});
+const versionShape: Shape<ConfigVersion> = {
+  write: (writer, { flags, hold, ...version }) => {
+    commonShape.write(writer, { ...version, flags: hold === undefined ? Number(flags) : 0 });
+    if (hold !== undefined) heldShape.write(writer, { ...hold, flags });
+  },
+  read: (reader) => {
+    const version = commonShape.read(reader);
+    if (reader.left === 0) return { ...version, hold: undefined };
+    const { flags, ...hold } = heldShape.read(reader);
+    return { ...version, flags, hold };
+  },
+};
+/** A version in the list of the former ones. */
+interface Former {
+  readonly createRevision: number;
+  /** Of this version. */
+  readonly modifyRevision: number;
+  readonly version: Uint8Array;
+}
+const formerShape = fields<Former>({ createRevision: varint, modifyRevision: varint, version: bytes });
+/** What is kept of deleted keys. */
+interface Deleted {
+  readonly bytes: number;
+  /** The highest version of a key that was forgotten. A new key begins behind it: no comparison mistakes the two. */
+  readonly versionMax: number;
+}
+const deletedShape = fields<Deleted>({ bytes: varint, versionMax: varint });
+
+/** Makes the changes of a command. */
+export function changeKeys(turn: TableTurn, command: ConfigCommand): ConfigResult {
+  const { compare, namespace: within, otherwise, then } = command;
+  const succeeded = compare.every(({ key: name, version }) => {
+    return (configKeyIn(turn, within, name)?.version ?? 0) === version;
+  });
+  const made = succeeded ? then : otherwise;
+  return { succeeded, outcomes: made.map((operation) => operate(turn, within, operation)) };
+}
+
+export function encodeConfigCommand(command: ConfigCommand): Uint8Array {
+  return encoded(commandShape, command);
+}
+
+export function decodeConfigResult(result: Uint8Array): ConfigResult {
+  return decodeStrictly('result of a change of configuration', result, (reader) => resultShape.read(reader));
+}
+
+/** The scope of the feed for the keys of a namespace. */
+export function configScope(namespace: string): string {
+  return `=${namespace}`;
+}
+
+export function configKeyIn(table: TableReader, namespace: string, name: string): ConfigKey | undefined {
+  const record = table.get(configScope(namespace), name);
+  return record && configKeyOf(record);
+}
+
+/** A present key. */
+export function configKeyOf({ createRevision, id, modifyRevision, value }: TableRecord): ConfigKey {
+  return { key: id, createRevision, modifyRevision, ...configVersionOf(value) };
+}
+
+/** In byte order. Not to be changed meanwhile. */
+export function* configKeysIn(
+  table: TableReader,
+  namespace: string,
+  prefix: string,
+  afterKey: string,
+): Generator<ConfigKey, void, undefined> {
+  for (const record of recordsWith(table, configScope(namespace), prefix, afterKey)) yield configKeyOf(record);
+}
+
+/** The last versions of a key, the oldest first. */
+export function configVersionsIn(table: TableReader, ofNamespace: string, name: string): ConfigKey[] {
+  const former = formerVersions(table, ofNamespace, name).map(({ former: { version, ...revisions } }) => {
+    return { key: name, ...revisions, ...configVersionOf(version) };
+  });
+  const present = configKeyIn(table, ofNamespace, name);
+  return present === undefined ? former : [...former, present];
+}
+
+/** The value of a present key in a restored state, where leases have other ids. */
+export function withLeaseOfHold(value: Uint8Array, leaseIdOf: (former: number) => number): Uint8Array {
+  const version = configVersionOf(value);
+  const { hold } = version;
+  if (hold === undefined || hold.leaseId === 0) return value;
+  return encoded(versionShape, { ...version, hold: { ...hold, leaseId: leaseIdOf(hold.leaseId) } });
+}
+
+/** A record or a change of the table as a version. */
+export function configVersionOf(value: Uint8Array): ConfigVersion {
+  return decodeStrictly('version of a key', value, (reader) => versionShape.read(reader));
+}
+
+function operate(turn: TableTurn, within: string, operation: ConfigOperation): KeyOutcome {
+  const before = configKeyIn(turn, within, operation.key);
+  const content = contentOf(operation, before, () => formerVersions(turn, within, operation.key));
+  return content === undefined ? { version: 0, isChanged: false } : writeKey(turn, within, operation.key, content);
+}
+
+/** Gives a key a new version, and says who has made it. */
+export function writeKey(turn: TableTurn, within: string, name: string, content: KeyContent): KeyOutcome {
+  const { actor: identity, origin, reason } = turn.author;
+  const scope = configScope(within);
+  const present = turn.get(scope, name);
+  const before = present && configVersionOf(present.value);
+  if (before !== undefined && isEqual(before, content)) return { version: before.version, isChanged: false };
+  const former = formerVersions(turn, within, name);
+  const deletion = present === undefined ? former.at(-1) : undefined;
+  if (deletion !== undefined) notDeleted(turn, deletedId(deletion.former.modifyRevision, within, name));
+  const version = (before?.version ?? deletion?.number ?? totalOf(turn).versionMax) + 1;
+  const author = { identity, origin, reason, timeMs: turn.wallMs };
+  const written = encoded(versionShape, { ...content, ...author, version });
+  const isKept = before !== undefined && keepsVersions(turn, before);
+  if (present !== undefined && isKept) {
+    keep(turn, within, name, before.version, { ...present, version: present.value });
+  }
+  noteHold(turn, `${within}/${name}`, before?.hold, content.isDeleted ? undefined : content.hold);
+  const excess = former.length + 1 + Number(isKept) - turn.bounds.keyVersionsMax;
+  for (const { id } of excess > 0 ? former.slice(0, excess) : []) turn.remove(versionsScope(within), id, '');
+  if (!content.isDeleted) {
+    turn.put(scope, name, written, '');
+    return { version, isChanged: true };
+  }
+  // Who follows the keys learns from the cause who has deleted it.
+  const modifyRevision = turn.remove(scope, name, identity);
+  if (!isKept && former.length === 0) {
+    const total = totalOf(turn);
+    if (version > total.versionMax) setTotal(turn, { ...total, versionMax: version });
+    return { version, isChanged: true };
+  }
+  keep(turn, within, name, version, { createRevision: present?.createRevision ?? 0, modifyRevision, version: written });
+  noteDeleted(turn, modifyRevision, within, name);
+  return { version, isChanged: true };
+}
+
+/**
+ * Whether clients of Consul lock with the key: it is no setting. A session may write it every few seconds, so it keeps
+ * no former versions. Some locks show only by their flags.
+ */
+export function isLock({ flags, hold }: Pick<ConfigVersion, 'flags' | 'hold'>): boolean {
+  return hold !== undefined && (hold.lockIndex > 0 || isLockFlags(flags));
+}
+
+/** Below 'exact-flags', all large flags counted as those of a lock. */
+function keepsVersions(turn: TableTurn, version: ConfigVersion): boolean {
+  return !isLock(version) && (typeof version.flags === 'number' || turn.allows('exact-flags'));
+}
+
+/** The scope of the keys that a session holds, by namespace and key. */
+export function heldScope(leaseId: number): string {
+  return `${heldScopeStart}${leaseId}`;
+}
+
+function noteHold(turn: TableTurn, id: string, before: KeyHold | undefined, after: KeyHold | undefined): void {
+  const [former = 0, present = 0] = [before?.leaseId, after?.leaseId];
+  if (former === present) return;
+  if (former !== 0) turn.remove(heldScope(former), id, '');
+  if (present !== 0) turn.put(heldScope(present), id, nothing, '');
+}
+
+/** A value is moved from the key to its versions. A deletion may make others go, which takes a quarter of the time. */
+export function movedBytes(
+  table: TableReader,
+  within: string,
+  { key: name, kind }: Pick<ConfigOperation, 'key' | 'kind'>,
+): number {
+  const present = table.get(configScope(within), name)?.value.length ?? 0;
+  let versions = 0;
+  let largest = 0;
+  for (const { value } of table.numbers(versionsScope(within), name)) {
+    versions += value.length;
+    if (value.length > largest) largest = value.length;
+  }
+  if (kind === 'put' || kind === 'put-exact') return present;
+  return present + (kind === 'restore' ? largest : versions / 4);
+}
+
+export type KeyContent = Pick<ConfigVersion, 'value' | 'flags' | 'isSecret' | 'isDeleted' | 'hold'>;
+type KeyOutcome = ConfigResult['outcomes'][number];
+
+export const deletedKey: KeyContent = { value: nothing, flags: 0, isSecret: false, isDeleted: true, hold: undefined };
+
+/** What a key gets; undefined: there is nothing to delete or to restore. A session keeps its key. */
+function contentOf(
+  operation: ConfigOperation,
+  before: ConfigVersion | undefined,
+  former: () => readonly FormerVersion[],
+): KeyContent | undefined {
+  const hold = before?.hold;
+  if (operation.kind === 'put') {
+    // Who writes a key of Consul's clients rarely knows of their flags.
+    const flags = hold !== undefined && operation.flags === 0 ? (before?.flags ?? 0) : operation.flags;
+    return { ...operation, flags, hold, isDeleted: false };
+  }
+  if (operation.kind === 'put-exact') {
+    // Only the record of a key with a hold has room for large flags.
+    const needed = typeof operation.flags === 'bigint' ? { leaseId: 0, lockIndex: 0 } : undefined;
+    return { ...operation, hold: hold ?? needed, isDeleted: false };
+  }
+  if (operation.kind === 'delete') return before && deletedKey;
+  const { version } = operation;
+  if (version > 0 && before?.version === version) return before;
+  const versions = former()
+    .map((each) => configVersionOf(each.former.version))
+    .filter((each) => !each.isDeleted);
+  const found = version === 0 ? versions.at(-1) : versions.find((each) => each.version === version);
+  return found && { ...found, hold: hold ?? found.hold };
+}
+
+export function isEqual(before: KeyContent, { flags, hold, isDeleted, isSecret, value }: KeyContent): boolean {
+  const isSameKind = before.flags === flags && before.isSecret === isSecret && !isDeleted;
+  const isHeldAlike =
+    (before.hold?.leaseId ?? 0) === (hold?.leaseId ?? 0) && (before.hold?.lockIndex ?? 0) === (hold?.lockIndex ?? 0);
+  return isSameKind && isHeldAlike && Buffer.compare(before.value, value) === 0;
+}
+
+function keep(turn: TableTurn, within: string, name: string, version: number, former: Former): void {
+  turn.put(versionsScope(within), numberedId(name, version), encoded(formerShape, former), '');
+}
+
+/** Remembers a deletion, and forgets the keys that were deleted first if there are too many. */
+function noteDeleted(turn: TableTurn, revision: number, within: string, name: string): void {
+  const kept = formerVersions(turn, within, name).reduce((sum, { former }) => sum + former.version.length, 0);
+  turn.put(deletedScope, deletedId(revision, within, name), encoded(varint, kept), '');
+  const { bytes: before, versionMax } = totalOf(turn);
+  setTotal(turn, { bytes: before + kept, versionMax });
+  const { deletedKeyBytesMax, deletedKeysMax } = turn.bounds;
+  while (turn.count(deletedScope) > deletedKeysMax || totalOf(turn).bytes > deletedKeyBytesMax) {
+    const id = must(firstOf(turn.records(deletedScope)), 'a deleted key').id;
+    const [, ofNamespace = '', ofKey = ''] = /^\d+\/([^/]*)\/(.*)$/.exec(id) ?? [];
+    const versions = formerVersions(turn, ofNamespace, ofKey);
+    for (const version of versions) turn.remove(versionsScope(ofNamespace), version.id, '');
+    notDeleted(turn, id, versions.at(-1)?.number);
+  }
+}
+
+/** The key is there again, or forgotten with this version. */
+function notDeleted(turn: TableTurn, id: string, version: number = 0): void {
+  const record = must(turn.get(deletedScope, id), 'a deleted key');
+  const kept = decodeStrictly('size of a deleted key', record.value, (reader) => varint.read(reader));
+  const { bytes: before, versionMax } = totalOf(turn);
+  turn.remove(deletedScope, id, '');
+  setTotal(turn, { bytes: before - kept, versionMax: version > versionMax ? version : versionMax });
+}
+
+function totalOf(table: TableReader): Deleted {
+  const record = table.get(totalScope, totalId);
+  if (record === undefined) return { bytes: 0, versionMax: 0 };
+  return decodeStrictly('total of deleted keys', record.value, (reader) => deletedShape.read(reader));
+}
+
+function setTotal(turn: TableTurn, total: Deleted): void {
+  turn.put(totalScope, totalId, encoded(deletedShape, total), '');
+}
+
+function firstOf<T>(items: Iterable<T>): T | undefined {
+  for (const item of items) return item;
+  return undefined;
+}
+
+interface FormerVersion {
+  readonly id: string;
+  readonly number: number;
+  readonly former: Former;
+}
+
+function formerVersions(table: TableReader, within: string, name: string): FormerVersion[] {
+  return Array.from(table.numbers(versionsScope(within), name), ({ id, value }) => {
+    const former = decodeStrictly('former version of a key', value, (reader) => formerShape.read(reader));
+    return { id, number: numberIn(id), former };
+  });
+}
+
+function deletedId(revision: number, within: string, name: string): string {
+  return `${`${revision}`.padStart(16, '0')}/${within}/${name}`;
+}
+
+export function versionsScope(namespace: string): string {
+  return `versions:${namespace}`;
+}

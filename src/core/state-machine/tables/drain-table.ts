@@ -1,0 +1,155 @@
+import { assert } from '../../../base/assert.ts';
+import {
+  bytes,
+  checked,
+  encoded,
+  fields,
+  type Shape,
+  text,
+  variant,
+  varint,
+  word,
+} from '../../../base/encoding/record-shape.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
+import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
+import type { InstanceName } from '../types.ts';
+import { placeOf } from '../codecs/view-codec.ts';
+
+export type ServiceName = Pick<InstanceName, 'namespace' | 'service'>;
+
+/** A drain of a service. */
+export interface ServiceDrain extends Drain, ServiceName {
+  /** By replicated time; 0: never. */
+  readonly endsAtMs: number;
+}
+
+export type DrainCommand =
+  | ({
+      readonly kind: 'put';
+      readonly selector: DrainSelector;
+      readonly reason: string;
+      readonly identity: string;
+      /** 0: it does not end by itself. */
+      readonly ttlMs: number;
+    } & ServiceName)
+  | ({ readonly kind: 'remove'; readonly selector: DrainSelector } & ServiceName)
+  /** Void if an operator has changed the drain since. */
+  | ({ readonly kind: 'expire'; readonly selector: DrainSelector; readonly endsAtMs: number } & ServiceName);
+
+export interface DrainResult {
+  readonly outcome: 'changed' | 'absent';
+}
+
+export const drainTableName = 'drains';
+/** All records are in one scope, so that the drains of a service, and those that end, are found by their ids. */
+const scope = 'all';
+const selector = checked(
+  fields<{ kind: DrainSelector['kind']; value: string }>({ kind: word(selectorKinds, 'selector'), value: text }),
+  ({ kind, value }) => assert((kind === 'all') === (value === ''), 'a selector without its value'),
+) as Shape<DrainSelector>;
+const service = { namespace: text, service: text };
+const commandShape = variant<DrainCommand>('change of a drain', {
+  put: fields({ ...service, selector, reason: text, identity: text, ttlMs: varint }),
+  remove: fields({ ...service, selector }),
+  expire: fields({ ...service, selector, endsAtMs: varint }),
+});
+const resultShape = fields<DrainResult>({ outcome: word(['changed', 'absent'], 'outcome') });
+const recordShape = fields<{ endsAtMs: number; drain: Uint8Array }>({ endsAtMs: varint, drain: bytes });
+
+/** What operators have taken out. Which drain covers an instance is part of its condition: see apply-condition.ts. */
+export const drainTable: Table<DrainCommand, DrainResult> = {
+  name: drainTableName,
+  commands: commandShape,
+  results: resultShape,
+  // Nobody follows the changes: watchers see them in the instances.
+  changesMax: 100,
+  onlyRemoves: ({ kind }) => kind !== 'put',
+  apply: (turn, command) => ({ outcome: change(turn, command) ? 'changed' : 'absent' }),
+};
+
+export function encodeDrainCommand(command: DrainCommand): Uint8Array {
+  return encoded(commandShape, command);
+}
+
+export function decodeDrainResult(result: Uint8Array): DrainResult {
+  return decodeStrictly('result of a drain', result, (reader) => resultShape.read(reader));
+}
+
+/** Of one service. */
+export function* drainsOf(
+  table: TableReader,
+  namespace: string,
+  name: string,
+): Generator<ServiceDrain, void, undefined> {
+  for (const { value } of recordsWith(table, scope, prefixOf({ namespace, service: name }))) {
+    yield { namespace, service: name, ...drainIn(value) };
+  }
+}
+
+/** Of all services, in the order of their names. */
+export function* allDrains(table: TableReader): Generator<ServiceDrain, void, undefined> {
+  for (const { id, value } of table.records(scope)) {
+    const [namespace = '', name = ''] = id.split('/', 2);
+    yield { namespace, service: name, ...drainIn(value) };
+  }
+}
+
+/** The drain that covers an instance, as rollcall.v1.Drain: of several, the first by kind. */
+export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Array): Uint8Array | undefined {
+  const prefix = prefixOf(name);
+  const [first] = table.records(scope, prefix);
+  // Most services have none, and each registration passes here.
+  if (first?.id.startsWith(prefix) !== true) return undefined;
+  const place = placeOf(spec);
+  const values = { all: '', id: name.id, version: place.version, zone: place.zone };
+  for (const kind of ['all', 'id', 'version', 'zone'] as const) {
+    const record = table.get(scope, `${prefix}${idOf({ kind, value: values[kind] })}`);
+    if (record !== undefined) return recordOf(record.value).drain;
+  }
+  return undefined;
+}
+
+function change(turn: TableTurn, command: DrainCommand): boolean {
+  const id = `${prefixOf(command)}${idOf(command.selector)}`;
+  if (command.kind === 'put') {
+    const { identity, reason, selector: meant, ttlMs } = command;
+    const { replicatedMs, wallMs: timeMs } = turn;
+    const isEndless = ttlMs === 0;
+    if (isEndless && turn.allows('drain-repeated') && isRepeat(turn.get(scope, id), command)) return true;
+    const expiresMs = isEndless ? 0 : timeMs + ttlMs;
+    const drain = encodeDrain({ selector: meant, reason, identity, timeMs, expiresMs });
+    turn.put(scope, id, encoded(recordShape, { endsAtMs: isEndless ? 0 : replicatedMs + ttlMs, drain }), '');
+    return true;
+  }
+  const record = turn.get(scope, id);
+  if (record === undefined) return false;
+  if (command.kind === 'expire' && recordOf(record.value).endsAtMs !== command.endsAtMs) return false;
+  turn.remove(scope, id, '');
+  return true;
+}
+
+/** Whether this drain without an end is there already. */
+function isRepeat(record: TableRecord | undefined, { identity, reason }: Pick<Drain, 'identity' | 'reason'>): boolean {
+  if (record === undefined) return false;
+  const drain = drainIn(record.value);
+  return drain.expiresMs === 0 && drain.reason === reason && drain.identity === identity;
+}
+
+function prefixOf({ namespace, service: name }: ServiceName): string {
+  return `${namespace}/${name}/`;
+}
+
+/** Ids of instances are printable; versions and zones are any text. */
+function idOf({ kind, value }: Readonly<Record<keyof DrainSelector, string>>): string {
+  return `${kind}:${kind === 'id' ? value : encodeURIComponent(value)}`;
+}
+
+function drainIn(value: Uint8Array): Drain & { readonly endsAtMs: number } {
+  const { drain, endsAtMs } = recordOf(value);
+  return { ...decodeDrain(drain), endsAtMs };
+}
+
+function recordOf(value: Uint8Array): { readonly endsAtMs: number; readonly drain: Uint8Array } {
+  return decodeStrictly('record of a drain', value, (reader) => recordShape.read(reader));
+}

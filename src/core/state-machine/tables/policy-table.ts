@@ -1,0 +1,196 @@
+import { encoded, fields, flag, listOf, text, variant, varint } from '../../../base/encoding/record-shape.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+import type { ServiceName, TableHistory } from '../interfaces.ts';
+import type { Table, TableReader, TableTurn } from './table.ts';
+import { placeOf } from '../codecs/view-codec.ts';
+
+export interface VersionShare {
+  readonly version: string;
+  readonly percent: number;
+}
+
+/** Gives the named versions their percentages of the calls. All other versions share the rest. */
+export interface RoutePolicy {
+  readonly kind: 'route';
+  readonly shares: readonly VersionShare[];
+  /** After this time the route is reported as overdue. It stays in force. */
+  readonly reviewAfterMs: number;
+}
+
+/** Names the secrets with which the proxies of callers reach a service. */
+export interface TlsPolicy {
+  readonly kind: 'tls';
+  readonly trust: string;
+  /** '': callers show no certificate. */
+  readonly certificate: string;
+  /** The certificate of an instance must have one of these names. Empty: any name. */
+  readonly names: readonly string[];
+}
+
+/** Sends calls to other clusters while fewer than `atLeast` instances can be called here. */
+export interface FallbackPolicy {
+  readonly kind: 'fallback';
+  readonly clusters: readonly string[];
+  readonly atLeast: number;
+}
+
+/** How another cluster is reached. Its record has no namespace, and the name of the cluster in place of a service. */
+export interface RemotePolicy {
+  readonly kind: 'remote';
+  readonly servers: readonly string[];
+  /** PEM; '': no TLS. */
+  readonly ca: string;
+  /** `host:port`; '': its instances are called directly. */
+  readonly gateway: string;
+}
+
+/** What operators have ordered for the calls to a service. A service has at most one policy of each kind. */
+export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy;
+
+export interface PolicyRecord<Kind extends Policy = Policy> extends ServiceName {
+  readonly policy: Kind;
+  readonly identity: string;
+  readonly reason: string;
+  /** Unix ms by the clock of the leader. */
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+export type PolicyCommand =
+  /** An empty policy removes the present one. */
+  | ({ readonly kind: 'set'; readonly policy: Policy } & ServiceName)
+  /** Drops an empty route, once no instance has its mark any more. */
+  | ({ readonly kind: 'forget-route' } & ServiceName);
+
+export interface PolicyResult {
+  /** The service had a policy of this kind before. */
+  readonly existed: boolean;
+}
+
+export const policyTableName = 'policies';
+/** Those of services. */
+export const policyKinds = ['route', 'tls', 'fallback'] as const satisfies readonly Policy['kind'][];
+export const policyBounds = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
+/** In place of a service: a fallback for all of a namespace that have none of their own. */
+export const allServices = '*';
+
+const policyShape = variant<Policy>('policy', {
+  route: fields({
+    shares: listOf(fields<VersionShare>({ version: text, percent: varint }), policyBounds.sharesMax),
+    reviewAfterMs: varint,
+  }),
+  tls: fields({ trust: text, certificate: text, names: listOf(text, policyBounds.tlsNamesMax) }),
+  fallback: fields({ clusters: listOf(text, policyBounds.clustersMax), atLeast: varint }),
+  remote: fields({ servers: listOf(text, policyBounds.serversMax), ca: text, gateway: text }),
+});
+const commandShape = variant<PolicyCommand>('change of a policy', {
+  set: fields({ namespace: text, service: text, policy: policyShape }),
+  'forget-route': fields({ namespace: text, service: text }),
+});
+const resultShape = fields<PolicyResult>({ existed: flag });
+type StoredPolicy = Omit<PolicyRecord, 'namespace' | 'service' | 'revision'>;
+const recordShape = fields<StoredPolicy>({ policy: policyShape, identity: text, reason: text, timeMs: varint });
+const writer = new WireWriter();
+
+/** The scope of a record is its kind. The changes of the table are the history of the policies. */
+export const policyTable: Table<PolicyCommand, PolicyResult> = {
+  name: policyTableName,
+  commands: commandShape,
+  results: resultShape,
+  changesMax: 1_000,
+  changeBytesMax: 4 * 1024 * 1024,
+  onlyRemoves: (command) => command.kind !== 'set' || isEmptyPolicy(command.policy),
+  apply: (turn, command) => ({
+    existed: command.kind === 'set' ? set(turn, command, command.policy) : forgetRoute(turn, command),
+  }),
+};
+
+export function encodePolicyCommand(command: PolicyCommand): Uint8Array {
+  return encoded(commandShape, command);
+}
+
+export function decodePolicyResult(result: Uint8Array): PolicyResult {
+  return decodeStrictly('result of a policy', result, (reader) => resultShape.read(reader));
+}
+
+export function isEmptyPolicy(policy: Policy): boolean {
+  if (policy.kind === 'tls') return policy.trust === '';
+  if (policy.kind === 'route') return policy.shares.length === 0;
+  return (policy.kind === 'remote' ? policy.servers : policy.clusters).length === 0;
+}
+
+/** The fallback of a service, or else that of its namespace. */
+export function fallbackOf(table: TableReader, name: ServiceName): FallbackPolicy | undefined {
+  if (table.count('fallback') === 0) return undefined;
+  return (policyOf(table, 'fallback', name) ?? policyOf(table, 'fallback', { ...name, service: allServices }))?.policy;
+}
+
+type OfKind<Kind> = PolicyRecord<Extract<Policy, { readonly kind: Kind }>>;
+
+/** The policy of a service that is in force. */
+export function policyOf<Kind extends Policy['kind']>(
+  table: TableReader,
+  kind: Kind,
+  name: ServiceName,
+): OfKind<Kind> | undefined {
+  const found = table.get(kind, idOf(name));
+  const record = found && recordOf(found.id, found.value, found.modifyRevision);
+  return record === undefined || isEmptyPolicy(record.policy) ? undefined : (record as OfKind<Kind>);
+}
+
+/** In the order of the services. Routes that were removed are empty until their marks are gone. */
+export function* policiesOf<Kind extends Policy['kind']>(table: TableReader, kind: Kind): Generator<OfKind<Kind>> {
+  for (const { id, modifyRevision, value } of table.records(kind)) {
+    yield recordOf(id, value, modifyRevision) as OfKind<Kind>;
+  }
+}
+
+/** What was ordered for a service, as far as the table remembers it: the latest first. Removals are empty policies. */
+export function policyHistory(table: TableHistory, name: ServiceName): PolicyRecord[] {
+  const changes = policyKinds.flatMap((kind) => [...table.changes(kind, table.floor, Number.MAX_SAFE_INTEGER)]);
+  return changes
+    .flatMap(({ after, id, revision }) => (after && id === idOf(name) ? [recordOf(id, after, revision)] : []))
+    .sort((a, b) => b.revision - a.revision);
+}
+
+/** The part of an instance in the route of its service, as rollcall.v1.RouteMark; undefined: there is no route. */
+export function routeMarkFor(table: TableReader, name: ServiceName, spec: Uint8Array): Uint8Array | undefined {
+  // Each registration passes here.
+  const shares = table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;
+  if (shares === undefined) return undefined;
+  const { version } = placeOf(spec);
+  const own = shares.find((share) => share.version === version);
+  const rest = shares.reduce((left, { percent }) => (percent < left ? left - percent : 0), 100);
+  return writer
+    .uint(1, own?.percent ?? rest)
+    .bool(2, own !== undefined)
+    .finish();
+}
+
+function set(turn: TableTurn, name: ServiceName, policy: Policy): boolean {
+  const existed = policyOf(turn, policy.kind, name) !== undefined;
+  const isRemoval = isEmptyPolicy(policy);
+  if (isRemoval && !existed) return false;
+  const { actor: identity, reason } = turn.author;
+  // A removal is put too, so that the history says who ordered it.
+  turn.put(policy.kind, idOf(name), encoded(recordShape, { policy, identity, reason, timeMs: turn.wallMs }), '');
+  if (isRemoval && policy.kind !== 'route') turn.remove(policy.kind, idOf(name), '');
+  return existed;
+}
+
+function forgetRoute(turn: TableTurn, name: ServiceName): boolean {
+  const isEmpty = turn.get('route', idOf(name)) !== undefined && policyOf(turn, 'route', name) === undefined;
+  if (isEmpty) turn.remove('route', idOf(name), '');
+  return isEmpty;
+}
+
+function idOf({ namespace, service }: ServiceName): string {
+  return `${namespace}/${service}`;
+}
+
+function recordOf(id: string, value: Uint8Array, revision: number): PolicyRecord {
+  const [namespace = '', service = ''] = id.split('/', 2);
+  const stored = decodeStrictly('record of a policy', value, (reader) => recordShape.read(reader));
+  return { namespace, service, ...stored, revision };
+}

@@ -1,0 +1,369 @@
+import { assert, must } from '../../../base/assert.ts';
+import type { Feature } from '../../../base/feature-levels.ts';
+import { bytes, encoded, fields, flag, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
+import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import type { TableSize } from '../interfaces.ts';
+import { recordBytesMax, tableChangeKey, tableIdLengthMax, tableRecordKey } from '../keys.ts';
+import { idOfSortKey, sortKeyOf, sortKeysOf } from './numbered-ids.ts';
+import type { PersistedRecords } from '../persistence/persisted-records.ts';
+import { RecordQueue } from '../collections/record-queue.ts';
+import { SortedStrings } from '../collections/sorted-strings.ts';
+import type { Table, TableChange, TableReader, TableRecord, TableTurn } from './table.ts';
+import type { StateMachineBounds } from '../types.ts';
+
+/** With each change at most so many old ones are forgotten. */
+const forgottenMax = 2;
+const nothing = new Uint8Array(0);
+
+type Stored = Omit<TableRecord, 'scope' | 'id'>;
+/** Of each table: its own value, and the revisions. */
+export const recordShape = fields<Stored>({ createRevision: varint, modifyRevision: varint, value: bytes });
+
+/** `hadValue` and `hasValue` tell an absent value from an empty one. */
+interface StoredChange {
+  readonly revision: number;
+  readonly scope: string;
+  readonly id: string;
+  readonly cause: string;
+  readonly hadValue: boolean;
+  readonly before: Uint8Array;
+  readonly hasValue: boolean;
+  readonly after: Uint8Array;
+}
+const changeShape = fields<StoredChange>({
+  revision: varint,
+  scope: text,
+  id: text,
+  cause: text,
+  hadValue: flag,
+  before: bytes,
+  hasValue: flag,
+  after: bytes,
+});
+
+/** What the entry that is being applied gives to the tables. */
+export interface TableEntry {
+  readonly wallMs: number;
+  readonly term: number;
+  readonly replicatedMs: number;
+  readonly author: TableTurn['author'];
+  allows(feature: Feature): boolean;
+  isLeaseLive(leaseId: number): boolean;
+  /** The last revision so far. */
+  readonly revision: number;
+  /** The present command has made so many changes of records, in a revision of its own. */
+  changeRecords(changes: number): void;
+}
+
+/** What one command changes. Nothing of it counts before the whole command is known to fit into one revision. */
+interface Draft {
+  readonly revision: number;
+  /** What the changed records were, by scope and id. */
+  readonly before: Map<string, Pick<TableRecord, 'scope' | 'id'> & { readonly stored: Uint8Array | undefined }>;
+  /** For those who follow the table. */
+  readonly followed: { readonly scope: string; readonly change: Uint8Array }[];
+  changes: number;
+  isTooLarge: boolean;
+}
+
+/** The records of all tables of a state, and their last changes. */
+export class TableStore {
+  readonly #tables: ReadonlyMap<string, StoredTable>;
+
+  constructor(tables: readonly Table<unknown, unknown>[], bounds: StateMachineBounds, records: PersistedRecords) {
+    this.#tables = new Map(tables.map((table) => [table.name, new StoredTable(table, bounds, records)]));
+    assert(this.#tables.size === tables.length, 'two tables of one name');
+  }
+
+  /**
+   * Applies an encoded command. Throws InvariantError for what the table cannot read.
+   *
+   * @returns The encoded result; undefined: one revision cannot hold the changes, and nothing has changed.
+   */
+  apply(name: string, command: Uint8Array, entry: TableEntry): Uint8Array | undefined {
+    return this.of(name).apply(command, entry);
+  }
+
+  /** Before a load: what readers have seen of another cluster tells nothing about this one. */
+  forgetBefore(revision: number): void {
+    for (const table of this.#tables.values()) table.forgetBefore(revision);
+  }
+
+  /** Throws InvariantError where this build has no such table: the feature level of a table keeps its commands away. */
+  of(name: string): StoredTable {
+    return must(this.#tables.get(name), `table ${name}`);
+  }
+}
+
+/** One table with its records in memory. */
+class StoredTable implements TableReader {
+  readonly #table: Table<unknown, unknown>;
+  readonly #bounds: StateMachineBounds;
+  readonly #records: PersistedRecords;
+  /** By scope: the records by their sort key. */
+  readonly #scopes = new Map<string, { readonly sortKeys: SortedStrings; readonly stored: Map<string, Uint8Array> }>();
+  #changes = new RecordQueue(0);
+  #floor = 0;
+  #floorMin = 0;
+  readonly #changedAt = new Map<string, number>();
+  #lastChangedAt = 0;
+  #followed = 0;
+  #bytes = 0;
+
+  constructor(table: Table<unknown, unknown>, bounds: StateMachineBounds, records: PersistedRecords) {
+    this.#table = table;
+    this.#bounds = bounds;
+    this.#records = records;
+  }
+
+  /** Changes behind this revision are known. */
+  get floor(): number {
+    return this.#floor > this.#floorMin ? this.#floor : this.#floorMin;
+  }
+
+  forgetBefore(revision: number): void {
+    this.#floorMin = revision;
+  }
+
+  get size(): TableSize {
+    return { followed: this.#followed, bytes: this.#bytes };
+  }
+
+  get lastChangedAt(): number {
+    return this.#lastChangedAt;
+  }
+
+  /** The last revision that has changed a scope; 0 where none is known. */
+  changedAt(scope: string): number {
+    return this.#changedAt.get(scope) ?? 0;
+  }
+
+  apply(command: Uint8Array, entry: TableEntry): Uint8Array | undefined {
+    const draft: Draft = {
+      revision: entry.revision + 1,
+      before: new Map(),
+      followed: [],
+      changes: 0,
+      isTooLarge: false,
+    };
+    const turn: TableTurn = {
+      bounds: this.#bounds,
+      wallMs: entry.wallMs,
+      term: entry.term,
+      replicatedMs: entry.replicatedMs,
+      author: entry.author,
+      allows: (feature) => entry.allows(feature),
+      isLeaseLive: (leaseId) => entry.isLeaseLive(leaseId),
+      get: (scope, id) => this.get(scope, id),
+      records: (scope, afterId) => this.records(scope, afterId),
+      numbers: (scope, name) => this.numbers(scope, name),
+      count: (scope) => this.count(scope),
+      put: (scope, id, value, cause) => this.#change(draft, { scope, id, value, cause }),
+      remove: (scope, id, cause) => this.#change(draft, { scope, id, value: undefined, cause }),
+    };
+    const result = this.#table.apply(turn, this.#decoded(command));
+    if (draft.isTooLarge || draft.followed.length > this.#bounds.eventsPerRevisionMax) {
+      for (const { id, scope, stored } of draft.before.values()) this.#set(scope, id, stored);
+      return undefined;
+    }
+    if (draft.changes > 0) {
+      entry.changeRecords(draft.changes);
+      this.#keep(draft);
+    }
+    return encoded(this.#table.results, result);
+  }
+
+  onlyRemoves(command: Uint8Array): boolean {
+    return this.#table.onlyRemoves?.(this.#decoded(command)) ?? false;
+  }
+
+  readCommand(command: Uint8Array): unknown {
+    return this.#decoded(command);
+  }
+
+  movedBytes(command: Uint8Array): number {
+    return command.length + (this.#table.movedBytes?.(this, this.#decoded(command)) ?? 0);
+  }
+
+  get(scope: string, id: string): TableRecord | undefined {
+    const stored = this.#stored(scope, id);
+    return stored === undefined ? undefined : { scope, id, ...decoded(recordShape, stored) };
+  }
+
+  *records(scope: string, afterId = ''): Generator<TableRecord, void, undefined> {
+    const found = this.#scopes.get(scope);
+    if (found === undefined) return;
+    const isNumbered = this.#isNumbered(scope);
+    for (const key of found.sortKeys.from(isNumbered ? sortKeyOf(afterId) : afterId, false)) {
+      yield must(this.get(scope, isNumbered ? idOfSortKey(key) : key), 'record of a known id');
+    }
+  }
+
+  *numbers(scope: string, name: string): Generator<TableRecord, void, undefined> {
+    assert(this.#isNumbered(scope), () => `numbers in ${scope}`);
+    const start = sortKeysOf(name);
+    for (const key of this.#scopes.get(scope)?.sortKeys.from(start, false) ?? []) {
+      if (!key.startsWith(start)) return;
+      yield must(this.get(scope, idOfSortKey(key)), 'record of a known id');
+    }
+  }
+
+  *changes(scope: string | undefined, from: number, to: number): Generator<TableChange, void, undefined> {
+    assert(from >= this.floor, () => `changes behind ${from}, known are those behind ${this.floor}`);
+    for (let at = this.#firstBehind(from); at < this.#changes.next; at += 1) {
+      const { before, after, hadValue, hasValue, ...change } = decoded(changeShape, this.#changes.get(at));
+      if (change.revision > to) return;
+      if (scope !== undefined && change.scope !== scope) continue;
+      const values = { before: hadValue ? before : undefined, after: hasValue ? after : undefined };
+      yield { table: this.#table.name, ...change, ...values };
+    }
+  }
+
+  loadRecord(scope: string, id: string, value: Uint8Array, revisionMax: number): void {
+    assert(decoded(recordShape, value).modifyRevision <= revisionMax, 'record from the future');
+    this.#set(scope, id, value);
+  }
+
+  /** In order. */
+  loadChange(sequence: number, value: Uint8Array, revisionMax: number): void {
+    const { revision, scope } = decoded(changeShape, value);
+    assert(revision <= revisionMax, 'change from the future');
+    if (this.#changes.count === 0) {
+      this.#changes = new RecordQueue(sequence);
+      // The revision may have lost its first changes.
+      this.#floor = sequence === 0 ? 0 : revision;
+    }
+    assert(sequence === this.#changes.next, () => `change ${sequence} loaded, ${this.#changes.next} expected`);
+    this.#changedAt.set(scope, revision);
+    this.#lastChangedAt = revision;
+    this.#changes.push(value);
+  }
+
+  /** Records of a scope. */
+  count(scope: string): number {
+    return this.#scopes.get(scope)?.stored.size ?? 0;
+  }
+
+  #decoded(command: Uint8Array): unknown {
+    const { commands, name } = this.#table;
+    return decodeStrictly(`command of ${name}`, command, (reader) => commands.read(reader));
+  }
+
+  #change(
+    draft: Draft,
+    { scope, id, value, cause }: { scope: string; id: string; value: Uint8Array | undefined; cause: string },
+  ): number {
+    const before = this.get(scope, id);
+    assert(value !== undefined || before !== undefined, 'removal of an absent record');
+    const { revision } = draft;
+    const key = `${scope}/${id}`;
+    if (!draft.before.has(key)) draft.before.set(key, { scope, id, stored: this.#stored(scope, id) });
+    const createRevision = before?.createRevision ?? revision;
+    const after = value && encoded(recordShape, { createRevision, modifyRevision: revision, value });
+    this.#set(scope, id, after);
+    draft.changes += 1;
+    if (id.length > tableIdLengthMax || (after?.length ?? 0) > recordBytesMax) draft.isTooLarge = true;
+    if (!this.#isFollowed(scope)) return revision;
+    const change = encoded(changeShape, {
+      revision,
+      scope,
+      id,
+      cause,
+      hadValue: before !== undefined,
+      before: before?.value ?? nothing,
+      hasValue: value !== undefined,
+      after: value ?? nothing,
+    });
+    draft.followed.push({ scope, change });
+    if (change.length > recordBytesMax) draft.isTooLarge = true;
+    return revision;
+  }
+
+  /** The changes of a draft are those of the state. */
+  #keep({ before, followed, revision }: Draft): void {
+    for (const { id, scope, stored } of before.values()) {
+      const after = this.#stored(scope, id);
+      if (stored === undefined && after === undefined) continue;
+      this.#records.changed(tableRecordKey(this.#table.name, scope, id), stored, after);
+    }
+    for (const { change, scope } of followed) this.#remember(revision, scope, change);
+  }
+
+  #stored(scope: string, id: string): Uint8Array | undefined {
+    return this.#scopes.get(scope)?.stored.get(this.#isNumbered(scope) ? sortKeyOf(id) : id);
+  }
+
+  #set(scope: string, id: string, value: Uint8Array | undefined): void {
+    const key = this.#isNumbered(scope) ? sortKeyOf(id) : id;
+    let found = this.#scopes.get(scope);
+    const before = found?.stored.get(key);
+    this.#bytes += sizeOf(id, value) - sizeOf(id, before);
+    if (this.#isFollowed(scope)) this.#followed += Number(value !== undefined) - Number(before !== undefined);
+    if (value !== undefined) {
+      if (found === undefined) {
+        found = { sortKeys: new SortedStrings(), stored: new Map() };
+        this.#scopes.set(scope, found);
+      }
+      found.sortKeys.add(key);
+      found.stored.set(key, value);
+      return;
+    }
+    if (found === undefined) return;
+    found.sortKeys.delete(key);
+    found.stored.delete(key);
+    if (found.stored.size === 0) this.#scopes.delete(scope);
+  }
+
+  #isFollowed(scope: string): boolean {
+    return this.#table.isFollowed?.(scope) !== false;
+  }
+
+  #isNumbered(scope: string): boolean {
+    return this.#table.isNumbered?.(scope) === true;
+  }
+
+  #remember(revision: number, scope: string, change: Uint8Array): void {
+    const { changeBytesMax = Infinity, changesMax = this.#bounds.tableChangesMax } = this.#table;
+    const key = tableChangeKey(this.#table.name, this.#changes.next);
+    this.#records.changed(key, undefined, this.#changes.push(change));
+    this.#changedAt.set(scope, revision);
+    this.#lastChangedAt = revision;
+    for (let left = forgottenMax; left > 0 && this.#changes.count > changesMax; left -= 1) this.#forget();
+    while (this.#changes.bytes > changeBytesMax && this.#changes.count > 1) this.#forget();
+  }
+
+  #forget(): void {
+    const sequence = this.#changes.first;
+    const value = this.#changes.get(sequence);
+    const { revision, scope } = decoded(changeShape, value);
+    this.#records.forgotten(tableChangeKey(this.#table.name, sequence), value);
+    this.#changes.shift();
+    this.#floor = revision;
+    if (this.#changedAt.get(scope) === revision) this.#changedAt.delete(scope);
+  }
+
+  /** Place of the first change behind a revision. */
+  #firstBehind(revision: number): number {
+    let low = this.#changes.first;
+    let high = this.#changes.next;
+    while (low < high) {
+      const middle = low + ((high - low) >>> 1);
+      if (decoded(changeShape, this.#changes.get(middle)).revision > revision) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}
+
+function sizeOf(id: string, value: Uint8Array | undefined): number {
+  return value === undefined ? 0 : id.length + value.length;
+}
+
+/** What a table has put, from the value of its record in the state. */
+export function putValueOf(value: Uint8Array): Uint8Array {
+  return decoded(recordShape, value).value;
+}
+
+function decoded<T>(shape: Shape<T>, value: Uint8Array): T {
+  return decodeStrictly('record of a table', value, (reader) => shape.read(reader));
+}

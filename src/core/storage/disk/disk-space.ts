@@ -1,0 +1,112 @@
+import { StorageError } from '../../../base/errors.ts';
+import type { Disk } from './disk.ts';
+
+const mib = 1_024 * 1_024;
+
+/** Below the disk's root. Older versions ignore it. */
+const reservePath = 'reserve';
+
+/** A small disk could never have as much as others, so an eighth of it is enough. */
+export const limitBytesMax = 128 * mib;
+/** Four files of the log, or the flushes that let the log be cut: those give back far more. */
+const reserveBytesMax = 16 * mib;
+/** After a failure, `reserve` does nothing for so many calls: each try writes megabytes. */
+const restsMax = 60;
+
+const levelText = 'No space left on device';
+
+/** Whether something could not be written because the disk is full. */
+export function isWithoutRoom(error: unknown): boolean {
+  if (!(error instanceof StorageError)) return false;
+  const { cause, message } = error;
+  // Of LevelDB, there is only the text.
+  return (cause instanceof Error && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
+}
+
+export interface SpaceReading {
+  /** Without the reserve. */
+  readonly freeBytes: number;
+  readonly reservedBytes: number;
+  /** With less, counting the reserve, a leader takes only writes that need no room. */
+  readonly limitBytes: number;
+  /** What the reserve should hold. */
+  readonly reserveBytes: number;
+  /** With less free, neither a start nor a flush is tried: LevelDB cannot go on after a write that found no room. */
+  readonly workBytes: number;
+}
+
+/** The space of a disk, and a file that only keeps some of it from others until the member needs it. */
+export class DiskSpace {
+  readonly #disk: Disk;
+  #reservedBytes: number | undefined;
+  #rests = 0;
+  /** Settles with the last change of the reserve. */
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  async read(): Promise<SpaceReading> {
+    // An earlier start has made it, perhaps only in part.
+    this.#reservedBytes ??= await this.#found();
+    // An operator may enlarge the disk at any time.
+    const limitBytes = Math.min(limitBytesMax, Math.floor((await this.#disk.sizeBytes()) / 8));
+    const reserveBytes = Math.min(reserveBytesMax, Math.floor(limitBytes / 4));
+    const freeBytes = await this.#disk.freeBytes();
+    const workBytes = Math.floor(reserveBytes / 2);
+    return { freeBytes, reservedBytes: this.#reservedBytes, limitBytes, reserveBytes, workBytes };
+  }
+
+  /** Makes the reserve. If that fails, the member works without it, and a later call tries again. */
+  reserve(bytes: number): Promise<void> {
+    return this.#inOrder(async () => {
+      if (this.#rests > 0) {
+        this.#rests--;
+        return;
+      }
+      // Counted from here on, since its growth takes what is free.
+      this.#reservedBytes = bytes;
+      try {
+        await this.#disk.createZeroFilled(reservePath, bytes);
+      } catch (error) {
+        if (!(error instanceof StorageError)) throw error;
+        this.#rests = restsMax;
+        await this.#remove();
+      }
+    });
+  }
+
+  /** Gives the reserve up. */
+  release(): Promise<void> {
+    return this.#inOrder(() => this.#remove());
+  }
+
+  async #remove(): Promise<void> {
+    this.#reservedBytes = 0;
+    try {
+      if (await this.#disk.exists(reservePath)) await this.#disk.remove(reservePath);
+    } catch (error) {
+      // Somebody has put a directory there, or removed the file.
+      if (!(error instanceof StorageError)) throw error;
+    }
+  }
+
+  async #found(): Promise<number> {
+    try {
+      if (!(await this.#disk.exists(reservePath))) return 0;
+      const file = await this.#disk.open(reservePath);
+      await file.close();
+      return file.sizeBytes;
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      return 0;
+    }
+  }
+
+  #inOrder(work: () => Promise<void>): Promise<void> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => undefined);
+    return done;
+  }
+}

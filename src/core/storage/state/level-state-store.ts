@@ -1,0 +1,350 @@
+import { assert } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { StorageError } from '../../../base/errors.ts';
+import { awaitPool } from '../../../base/system-pool.ts';
+import type { HeldRange } from '../../state-machine/interfaces.ts';
+import { FailStop } from '../disk/fail-stop.ts';
+import { BlockPacker } from './flat-blocks.ts';
+import { findFlat, type FlatSource, removeFlat, writeFlat } from './flat-file.ts';
+import type { LevelDatabase } from './level-files.ts';
+import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
+import { syncFilesAndDirectory, syncPath } from './level-files.ts';
+import { firstStateKey, markKey, openValue, sealValue } from './state-envelope.ts';
+import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark, sameMark } from './state-mark.ts';
+import { takeInSlices } from './state-slices.ts';
+import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore, TakePacked } from './state-store.ts';
+
+type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
+type LevelBatch = ReturnType<LevelDatabase['batch']>;
+type KeyRange = { readonly gte: string; readonly lt?: string };
+
+const allKeys: KeyRange = { gte: firstStateKey.toString() };
+/** Pairs in one read that fills blocks. */
+const flatBatchMax = 1_000;
+/** Of LevelDB's files. With less, a thread takes longer to start than it saves. */
+export const threadBytesMin: number = 2 * 1_024 * 1_024;
+
+/** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
+export type ThreadReader = (path: string, add: TakePacked) => Promise<void>;
+
+/**
+ * The state in one LevelDB directory. Flushes go one at a time; reads and snapshots may go on beside them. After the
+ * first error of any call every later one is refused, because LevelDB itself would go on and lose what it accepts.
+ */
+export class LevelStateStore implements StateStore {
+  readonly flat: FlatState | undefined;
+  readonly #path: string;
+  #database: LevelDatabase;
+  readonly #clock: Clock;
+  readonly #reader: ThreadReader | undefined;
+  readonly #stop: FailStop;
+  #mark: StateMark;
+  #flushing: Promise<void> | undefined;
+  #closed: Promise<void> | undefined;
+
+  private constructor(
+    path: string,
+    database: LevelDatabase,
+    clock: Clock,
+    mark: StateMark,
+    fast: { readonly flat: FlatState | undefined; readonly reader: ThreadReader | undefined },
+  ) {
+    this.flat = fast.flat;
+    this.#reader = fast.reader;
+    this.#path = path;
+    this.#database = database;
+    this.#clock = clock;
+    this.#stop = new FailStop(path);
+    this.#mark = mark;
+  }
+
+  /**
+   * Opens a directory that is known to hold a state (sealed by LevelStagedState).
+   *
+   * @throws StorageError 'damaged' where its files or its mark are missing or damaged; nothing is changed or deleted.
+   */
+  static async open(path: string, clock: Clock, reader?: ThreadReader): Promise<LevelStateStore> {
+    const flatOf = await findFlat(path);
+    const database = await openLevel(path, 'existing');
+    try {
+      const mark = await readMark(database, path, undefined);
+      return new LevelStateStore(path, database, clock, mark, { flat: flatOf(mark), reader });
+    } catch (error) {
+      await database.close();
+      throw error;
+    }
+  }
+
+  get mark(): StateMark {
+    return this.#mark;
+  }
+
+  readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
+    return this.#stop.guardEach(readPairs(this.#database, this.#path, batchMax, undefined));
+  }
+
+  /** All records, packed for `unpackRecords`. Each block is valid until the next one is asked for. */
+  async *readPacked(): AsyncIterable<Buffer> {
+    const packer = new BlockPacker();
+    const batches = readSealed(this.#database, this.#path, flatBatchMax, undefined, allKeys);
+    for await (const pairs of this.#stop.guardEach(batches)) {
+      for (const pair of pairs) if (packer.addSealed(pair[0], pair[1])) yield packer.takeRecords();
+    }
+    if (!packer.isEmpty) yield packer.takeRecords();
+  }
+
+  readInThread(add: TakePacked): Promise<boolean> {
+    return this.#stop.guard(async () => {
+      if (this.#reader === undefined || (await bytesOfFiles(this.#path)) < threadBytesMin) return false;
+      // One thread at a time has the directory open. The lock of the data directory keeps other processes away.
+      await closeLevel(this.#database, this.#path);
+      const [read] = await Promise.allSettled([this.#reader(this.#path, add)]);
+      this.#database = await openLevel(this.#path, 'existing');
+      if (sameMark(await readMark(this.#database, this.#path, undefined), this.#mark))
+        return read.status === 'fulfilled';
+      throw new StorageError('damaged', this.#path, 'has another mark than a moment ago');
+    });
+  }
+
+  async flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void> {
+    this.#stop.check();
+    assert(this.#flushing === undefined, 'flush of a state store while another is under way');
+    this.#flushing = this.#stop.guard(async () => {
+      assertFollows(mark, this.#mark);
+      await writeBatch(this.#database, this.#path, this.#clock, changes, mark);
+    });
+    try {
+      await this.#flushing;
+      this.#mark = mark;
+    } finally {
+      this.#flushing = undefined;
+    }
+  }
+
+  syncDirectory(): Promise<void> {
+    return this.#stop.guard(() => syncPath(this.#path));
+  }
+
+  openSnapshot(): Promise<StateSnapshot> {
+    return this.#stop.guard(async () => {
+      const snapshot = this.#database.snapshot();
+      try {
+        // A flush may end at any moment: the mark is taken from the snapshot itself.
+        const mark = await readMark(this.#database, this.#path, snapshot);
+        return new LevelStateSnapshot(this.#database, this.#path, snapshot, mark, this.#stop);
+      } catch (error) {
+        await snapshot.close();
+        throw error;
+      }
+    });
+  }
+
+  /** Waits for a flush under way; open iterators and snapshots end. May be called twice, also after a failure. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  removeFlat(): Promise<void> {
+    return removeFlat(this.#path);
+  }
+
+  closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
+    assert(this.#flushing === undefined, 'flat file of a state store during a flush');
+    const batches = this.#stop.guardEach(this.#readAround(held));
+    return writeFlat(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
+  }
+
+  /** All records: those of `held` from there, the others from LevelDB. */
+  async *#readAround(held: readonly HeldRange[]): FlatSource['batches'] {
+    let { gte } = allKeys;
+    for (const range of held) {
+      const { prefix } = range;
+      yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte, lt: prefix });
+      yield range;
+      // After every ASCII key with this prefix.
+      gte = `${prefix}\u007f`;
+    }
+    yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte });
+  }
+
+  async #close(): Promise<void> {
+    const flushing = this.#flushing;
+    this.#stop.fail(new StorageError('refused', this.#path, 'closed'));
+    // Whoever called flush hears of its failure; here only its end matters.
+    await flushing?.catch(() => undefined);
+    await closeLevel(this.#database, this.#path);
+  }
+}
+
+class LevelStateSnapshot implements StateSnapshot {
+  readonly mark: StateMark;
+  readonly #database: LevelDatabase;
+  readonly #path: string;
+  readonly #snapshot: LevelSnapshot;
+  readonly #stop: FailStop;
+  #closed = false;
+
+  constructor(database: LevelDatabase, path: string, snapshot: LevelSnapshot, mark: StateMark, stop: FailStop) {
+    this.mark = mark;
+    this.#database = database;
+    this.#path = path;
+    this.#snapshot = snapshot;
+    this.#stop = stop;
+  }
+
+  read(batchMax: number): AsyncIterable<readonly StateChange[]> {
+    assert(!this.#closed, 'read of a closed snapshot');
+    return this.#stop.guardEach(readPairs(this.#database, this.#path, batchMax, this.#snapshot));
+  }
+
+  /** Waits for reads of it to be finished or stopped. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    await this.#snapshot.close();
+  }
+}
+
+/**
+ * A LevelDB directory being filled from a received snapshot. Batches are not synced one by one; `seal` closes LevelDB
+ * and then syncs every file, since a synced batch is no barrier for the ones before it (an old log file is closed
+ * without a sync). A directory without a mark is never opened as a state.
+ */
+export class LevelStagedState {
+  readonly #path: string;
+  readonly #database: LevelDatabase;
+  readonly #clock: Clock;
+  readonly #stop: FailStop;
+
+  private constructor(path: string, database: LevelDatabase, clock: Clock) {
+    this.#path = path;
+    this.#database = database;
+    this.#clock = clock;
+    this.#stop = new FailStop(path);
+  }
+
+  /** @param path A directory that does not exist or is empty. */
+  static async create(path: string, clock: Clock): Promise<LevelStagedState> {
+    return new LevelStagedState(path, await openLevel(path, 'new'), clock);
+  }
+
+  /** One at a time. */
+  add(changes: readonly StateChange[]): Promise<void> {
+    return this.#stop.guard(() => writeBatch(this.#database, this.#path, this.#clock, changes, undefined));
+  }
+
+  seal(mark: StateMark): Promise<void> {
+    return this.#stop.guard(async () => {
+      assertStateMark(mark);
+      await writeBatch(this.#database, this.#path, this.#clock, [], mark);
+      await this.close();
+      await syncFilesAndDirectory(this.#path);
+    });
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.#database.close();
+    } catch (error) {
+      throw this.#stop.fail(levelError(this.#path, 'close', error));
+    }
+  }
+}
+
+/** Writes changes and mark as one batch, synced where there is a mark. */
+async function writeBatch(
+  database: LevelDatabase,
+  path: string,
+  clock: Clock,
+  changes: Iterable<StateChange>,
+  mark: StateMark | undefined,
+): Promise<void> {
+  const batch = database.batch();
+  try {
+    await takeInSlices(changes, clock, (key, sealed) => {
+      if (sealed === undefined) batch.del(key);
+      else batch.put(key, sealed);
+    });
+    if (mark !== undefined) batch.put(markKey, sealValue(markKey, encodeStateMark(mark)));
+    await write(batch, path, mark !== undefined);
+  } catch (error) {
+    // Frees what the batch holds; does nothing once it was written.
+    await batch.close();
+    throw error;
+  }
+}
+
+async function write(batch: LevelBatch, path: string, sync: boolean): Promise<void> {
+  try {
+    await awaitPool(batch.write({ sync }));
+  } catch (error) {
+    throw levelError(path, 'write a batch', error);
+  }
+}
+
+async function readMark(
+  database: LevelDatabase,
+  path: string,
+  snapshot: LevelSnapshot | undefined,
+): Promise<StateMark> {
+  let sealed: Buffer | undefined;
+  try {
+    sealed = await database.get(markKey, snapshot === undefined ? {} : { snapshot });
+  } catch (error) {
+    throw levelError(path, 'read the mark', error);
+  }
+  // Every state has had a mark since it was sealed: without one, records were lost.
+  if (sealed === undefined) throw new StorageError('damaged', path, 'has lost its mark, and who knows what else');
+  const mark = decodeStateMark(openValue(markKey, sealed, path));
+  if (mark === undefined) throw new StorageError('damaged', path, 'its mark cannot be read by this version');
+  return mark;
+}
+
+async function* readPairs(
+  database: LevelDatabase,
+  path: string,
+  batchMax: number,
+  snapshot: LevelSnapshot | undefined,
+  keys: KeyRange = allKeys,
+): AsyncGenerator<readonly StateChange[], void, undefined> {
+  for await (const pairs of readSealed(database, path, batchMax, snapshot, keys)) {
+    yield pairs.map(([key, sealed]) => ({ key, value: openValue(key, sealed, path) }));
+  }
+}
+
+async function* readSealed(
+  database: LevelDatabase,
+  path: string,
+  batchMax: number,
+  snapshot: LevelSnapshot | undefined,
+  keys: KeyRange,
+): AsyncGenerator<readonly [string, Buffer][], void, undefined> {
+  assert(Number.isSafeInteger(batchMax) && batchMax >= 1, () => `batches of at most ${batchMax} pairs`);
+  // Measured: a pair takes a quarter less with its key as text, since LevelDB's binding makes a Buffer slowly.
+  const range = { ...keys, keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
+  const iterator = database.iterator<string, Buffer>(snapshot === undefined ? range : { ...range, snapshot });
+  try {
+    for (let next = nextPairs(iterator, path, batchMax); ; ) {
+      const pairs = await next;
+      if (pairs.length === 0) return;
+      // LevelDB reads on in its own thread while the caller works. A caller that stops early ignores the result.
+      next = nextPairs(iterator, path, batchMax);
+      next.catch(() => undefined);
+      yield pairs;
+    }
+  } finally {
+    await iterator.close();
+  }
+}
+
+async function nextPairs(
+  iterator: { nextv(size: number): Promise<[string, Buffer][]> },
+  path: string,
+  batchMax: number,
+): Promise<[string, Buffer][]> {
+  try {
+    return await iterator.nextv(batchMax);
+  } catch (error) {
+    throw levelError(path, 'read on', error);
+  }
+}

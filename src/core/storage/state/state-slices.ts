@@ -1,0 +1,28 @@
+import { type Clock, nextTurn } from '../../../base/clock.ts';
+import { encodeStateKey, sealValue } from './state-envelope.ts';
+import type { StateChange } from './state-store.ts';
+
+/** One slice of work ends after this many changes or bytes of values, whichever comes first: some 2 ms. */
+export const sliceChangesMax = 500;
+export const sliceBytesMax = 512 * 1_024;
+
+/** Takes one change as it lies in a store; `sealed` undefined: delete. */
+export type TakeChange = (key: Buffer, sealed: Buffer | undefined) => void;
+
+/** Hands each change, encoded, to `take`, and lets the event loop go on after each slice. */
+export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock, take: TakeChange): Promise<void> {
+  let sliceChanges = 0;
+  let sliceBytes = 0;
+  for (const change of changes) {
+    if (sliceChanges >= sliceChangesMax || sliceBytes >= sliceBytesMax) {
+      await nextTurn(clock);
+      sliceChanges = 0;
+      sliceBytes = 0;
+    }
+    const key = encodeStateKey(change.key);
+    const sealed = change.value === undefined ? undefined : sealValue(key, change.value);
+    take(key, sealed);
+    sliceChanges += 1;
+    sliceBytes += key.length + (sealed?.length ?? 0);
+  }
+}

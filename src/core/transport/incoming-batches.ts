@@ -1,0 +1,118 @@
+import type { Clock, Timer } from '../../base/clock.ts';
+import { WireError } from '../../base/encoding/wire-reader.ts';
+import type { TransportLimits } from './transport-limits.ts';
+import { BatchIdentities, decodeBatchItems, type PeerIdentity } from './peer-codec.ts';
+import type { StreamStage, Verdict } from './peer-gate.ts';
+import type { IncomingEvents, IncomingMessages } from './peer-wire.ts';
+import { type DropReason, PeerRefusal, type RefusalReason } from './peer-refusal.ts';
+import type { Forwarded } from './types.ts';
+import type { MemberId, Message } from '../raft/types.ts';
+
+/** What an incoming stream needs of the transport, and reports to it. */
+export interface IncomingOwner {
+  check(identity: PeerIdentity, stage: StreamStage): Verdict;
+  /** The first batch was accepted. Returns this member's own encoded identity. */
+  onOpened(stream: IncomingBatches, identity: PeerIdentity): Uint8Array;
+  onHeard(identity: PeerIdentity): void;
+  onBatch(from: MemberId, messages: readonly Message[], forwarded: readonly Forwarded[]): void;
+  onCounted(reason: RefusalReason | DropReason): void;
+  onRefused(refusal: PeerRefusal, identity: PeerIdentity | undefined): void;
+  onClosed(stream: IncomingBatches): void;
+  /** Called after `onClosed` if the peer has ended an accepted stream, or the stream broke. */
+  onBroken(stream: IncomingBatches, sender: PeerIdentity): void;
+}
+
+/** A stream of batches from a peer. Checks each batch before it passes it on. */
+export class IncomingBatches implements IncomingEvents {
+  readonly #stream: IncomingMessages;
+  readonly #owner: IncomingOwner;
+  readonly #identities = new BatchIdentities();
+  #firstBatchTimer: Timer | undefined;
+  /** The sender of the first accepted batch. */
+  #opened: PeerIdentity | undefined;
+  #closed = false;
+
+  constructor(stream: IncomingMessages, owner: IncomingOwner, clock: Clock, limits: TransportLimits) {
+    this.#stream = stream;
+    this.#owner = owner;
+    this.#firstBatchTimer = clock.setTimer(limits.firstBatchMsMax, () => {
+      this.refuse(new PeerRefusal('no-first-batch', `nothing within ${limits.firstBatchMsMax} ms`));
+    });
+  }
+
+  onBatch(bytes: Uint8Array): void {
+    if (this.#closed) return;
+    try {
+      this.#take(bytes);
+    } catch (error) {
+      if (error instanceof WireError) this.refuse(new PeerRefusal('malformed', error.message));
+      else throw error;
+    }
+  }
+
+  onEnded(): void {
+    if (this.#closed) return;
+    this.#close();
+    if (this.#opened !== undefined) this.#owner.onBroken(this, this.#opened);
+  }
+
+  /** Closes the stream without telling anyone. */
+  abandon(): void {
+    this.#close();
+  }
+
+  /** The sender; undefined before the first batch. */
+  get sender(): PeerIdentity | undefined {
+    return this.#opened;
+  }
+
+  /** Ends the stream with a reason. */
+  refuse(refusal: PeerRefusal): void {
+    if (this.#closed) return;
+    this.#owner.onCounted(refusal.reason);
+    this.#close();
+    this.#stream.refuse(refusal);
+  }
+
+  #take(bytes: Uint8Array): void {
+    const identity = this.#identities.of(bytes);
+    const verdict = this.#owner.check(identity, this.#opened === undefined ? 'open' : 'later');
+    switch (verdict.kind) {
+      case 'refuse':
+        this.refuse(verdict.refusal);
+        this.#owner.onRefused(verdict.refusal, identity);
+        return;
+      case 'drop':
+        this.#owner.onCounted(verdict.reason);
+        break;
+      case 'accept':
+        break;
+    }
+    if (this.#opened === undefined) {
+      this.#firstBatchTimer?.cancel();
+      this.#opened = identity;
+      this.#stream.accept(this.#owner.onOpened(this, identity));
+    } else if (!isSameSender(this.#opened, identity) && verdict.kind === 'accept') {
+      this.refuse(new PeerRefusal('changed-identity', 'a stream has one sender, in one of its lives'));
+      return;
+    }
+    if (verdict.kind === 'drop') return;
+    this.#owner.onHeard(identity);
+    const { messages, forwarded } = decodeBatchItems(bytes, identity);
+    if (messages.length + forwarded.length > 0) this.#owner.onBatch(identity.memberId, messages, forwarded);
+  }
+
+  #close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#firstBatchTimer?.cancel();
+    this.#firstBatchTimer = undefined;
+    this.#owner.onClosed(this);
+  }
+}
+
+function isSameSender(a: PeerIdentity, b: PeerIdentity): boolean {
+  if (a === b) return true;
+  const sameDirectory = a.memberId === b.memberId && a.directoryId === b.directoryId;
+  return sameDirectory && a.boot === b.boot && a.startId === b.startId;
+}

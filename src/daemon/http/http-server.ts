@@ -1,0 +1,198 @@
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { createServer } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import { internalError, RollcallError, type StatusCode } from '../../base/errors.ts';
+import { httpStatuses } from '../../base/net/http-statuses.ts';
+import { Quotas } from '../../base/limits/shared-quota.ts';
+import { firstBytes, TlsDoor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
+import { type Page, type Route, textType } from './routes.ts';
+import { sendPage } from './send-page.ts';
+
+export interface HttpServerOptions {
+  readonly routes: readonly Route[];
+  /** Called for each request first. Rejects with RollcallError to refuse it. Undefined route: there is none. */
+  readonly admit?: (request: IncomingMessage, route: Route | undefined) => Promise<void>;
+  readonly clock: Clock;
+  readonly limits?: HttpLimits;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Default: plaintext only. Callers need no certificate. */
+  readonly tls?: ClientTlsOptions | undefined;
+  /** Only with `tls`: called for each connection before its first request, also for one in plaintext. */
+  readonly onConnection?: ((socket: Socket) => void) | undefined;
+  /** Called if an answer could not be made. */
+  readonly onError: (error: unknown) => void;
+}
+
+/** Limits what clients can make the HTTP port hold. */
+export interface HttpLimits {
+  /** Default 256. */
+  readonly connectionsMax: number;
+  /** Default 100; the connection is closed after the last. */
+  readonly requestsPerConnectionMax: number;
+  /** Default 8 KiB. */
+  readonly headerBytesMax: number;
+  /** From the first byte of a request to its last header, and to its end. Defaults 5 s, 10 s. */
+  readonly headersTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  /** Between two requests. Default 15 s, the usual interval of a scrape. */
+  readonly keepAliveTimeoutMs: number;
+  /** Silence of a client that sends a request or reads an answer. Default 20 s. */
+  readonly socketTimeoutMs: number;
+}
+
+export const httpLimits: HttpLimits = {
+  connectionsMax: 256,
+  requestsPerConnectionMax: 100,
+  headerBytesMax: 8 * 1024,
+  headersTimeoutMs: 5_000,
+  requestTimeoutMs: 10_000,
+  keepAliveTimeoutMs: 15_000,
+  socketTimeoutMs: 20_000,
+};
+
+/** How often connections without complete headers are checked. */
+const timeoutCheckMs = 1_000;
+
+/** Refusals of a request that is well-formed. */
+const refusals: ReadonlySet<StatusCode> = new Set([
+  'UNAUTHENTICATED',
+  'PERMISSION_DENIED',
+  'RESOURCE_EXHAUSTED',
+  'UNAVAILABLE',
+]);
+
+const readMethods = ['GET', 'HEAD'];
+
+/** An HTTP port of a member. `start` once, `stop` once. */
+export class HttpServer {
+  readonly #options: HttpServerOptions;
+  readonly #server: Server;
+
+  constructor(options: HttpServerOptions) {
+    this.#options = options;
+    const limits = options.limits ?? httpLimits;
+    this.#server = createServer({
+      maxHeaderSize: limits.headerBytesMax,
+      headersTimeout: limits.headersTimeoutMs,
+      requestTimeout: limits.requestTimeoutMs,
+      keepAliveTimeout: limits.keepAliveTimeoutMs,
+      connectionsCheckingInterval: Math.min(timeoutCheckMs, limits.headersTimeoutMs),
+      // Ends calls that wait for a lock if their machine is gone.
+      keepAlive: true,
+      keepAliveInitialDelay: limits.socketTimeoutMs,
+    });
+    secure(this.#server, options, limits.headersTimeoutMs);
+    const connections = (options.quotas ?? new Quotas()).create('http_connections', limits.connectionsMax);
+    this.#server.on('connection', (socket: Socket) => {
+      const holding = connections.acquire(socket.remoteAddress ?? '', () => socket.destroy());
+      if (holding === undefined) socket.destroy();
+      else socket.once('close', () => holding.release());
+    });
+    this.#server.maxRequestsPerSocket = limits.requestsPerConnectionMax;
+    this.#server.setTimeout(limits.socketTimeoutMs, (socket) => socket.destroy());
+    this.#server.on('request', (request, response) => {
+      this.#answer(request, response).catch((error: unknown) => {
+        options.onError(error);
+        response.destroy();
+      });
+    });
+  }
+
+  /** Resolves with the port; rejects if the address is not available. */
+  start(host: string, port: number): Promise<number> {
+    assert(!this.#server.listening, 'the HTTP server is started once');
+    return new Promise((resolve, reject) => {
+      this.#server.once('error', reject);
+      this.#server.listen({ host, port }, () => {
+        this.#server.off('error', reject);
+        this.#server.on('error', this.#options.onError);
+        resolve((this.#server.address() as AddressInfo).port);
+      });
+    });
+  }
+
+  /** Lets answers finish, for `graceMs` at most, then cuts what is left. */
+  stop(graceMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.setTimer(graceMs, () => this.#server.closeAllConnections());
+      this.#server.close(() => {
+        timer.cancel();
+        resolve();
+      });
+      this.#server.closeIdleConnections();
+    });
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { clock, limits = httpLimits, onError, routes } = this.#options;
+    const [path = ''] = (request.url ?? '').split('?', 1);
+    const route = routes.find((each) => (each.isPrefix === true ? path.startsWith(each.path) : each.path === path));
+    // While the member works on a call, such as one that waits for a lock, silence is no fault of the client.
+    request.socket.setTimeout(0);
+    try {
+      await sendPage(await this.#page(request, route), response, clock, limits.socketTimeoutMs);
+    } catch (error) {
+      // After the status, only a closed connection tells the client that the response is incomplete.
+      if (response.headersSent) throw error;
+      onError(error);
+      const failure = internalError();
+      const page = route?.refusal?.(failure) ?? { status: 500, contentType: textType, body: `${failure.message}\n` };
+      await sendPage(page, response, clock, limits.socketTimeoutMs);
+    }
+  }
+
+  async #page(request: IncomingMessage, route: Route | undefined): Promise<Page> {
+    const { admit, routes } = this.#options;
+    const { methods = readMethods, refusal = refusalPage } = route ?? {};
+    try {
+      await admit?.(request, route);
+      if (!methods.includes(request.method ?? '')) {
+        const headers = { Allow: methods.join(', '), Connection: 'close' };
+        return { status: 405, contentType: textType, body: `Use ${methods.join(' or ')}.\n`, headers };
+      }
+      if (route === undefined) return { status: 404, contentType: textType, body: notFoundText(routes) };
+      return await route.answer(request);
+    } catch (error) {
+      const page = error instanceof RollcallError ? refusal(error) : undefined;
+      if (page === undefined) throw error;
+      return page;
+    }
+  }
+}
+
+/** Undefined: no request could be refused for this, so it is an error of ours. */
+function refusalPage({ code, message, retryAfterMs }: RollcallError): Page | undefined {
+  if (!refusals.has(code)) return undefined;
+  const status = httpStatuses[code];
+  const headers: Record<string, string> = {};
+  if (status === 401) headers['WWW-Authenticate'] = 'Bearer';
+  if (retryAfterMs !== undefined) headers['Retry-After'] = String(Math.ceil(retryAfterMs / 1_000));
+  return { status, contentType: textType, body: `${message}\n`, headers };
+}
+
+/** Accepts TLS on the port, and plaintext where that is allowed. */
+function secure(server: Server, { tls, clock, onConnection }: HttpServerOptions, silentMsMax: number): void {
+  if (tls === undefined) return;
+  const [serve] = server.listeners('connection');
+  assert(serve !== undefined, 'an HTTP server that takes connections');
+  server.removeAllListeners('connection');
+  const hand = (socket: Socket): void => {
+    onConnection?.(socket);
+    serve.call(server, socket);
+  };
+  const door = new TlsDoor({ source: tls.source, callers: 'clients', protocol: 'http/1.1', onConnection: hand });
+  server.on('connection', (socket: Socket) => {
+    firstBytes(socket, { clock, count: 1, withinMs: silentMsMax }, ([byte]) => {
+      if (byte === tlsHandshake) door.take(socket);
+      else if (mayBePlaintext(tls, socket)) hand(socket);
+      else socket.destroy();
+    });
+  });
+}
+
+function notFoundText(routes: readonly Route[]): string {
+  return `Not found. Available paths:\n${routes.map(({ path, text }) => `  ${path}  ${text}\n`).join('')}`;
+}

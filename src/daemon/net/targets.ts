@@ -1,0 +1,134 @@
+import { isIPv4 } from 'node:net';
+import { must } from '../../base/assert.ts';
+import { addressBytes } from '../../base/net/ip-address.ts';
+
+/** Why a member does not check an address, for people. */
+export type TargetProblem =
+  | 'not an IP address'
+  | 'unspecified address'
+  | 'loopback address'
+  | 'link-local address'
+  | 'multicast address'
+  | 'broadcast address'
+  | 'reserved address'
+  | 'address of a cloud metadata service'
+  | 'port of a member'
+  | 'outside the networks that the members may check';
+
+export interface TargetRules {
+  /** Where members listen, as IP addresses. */
+  readonly listening: readonly { readonly address: string; readonly port: number }[];
+  /** For members that listen on loopback alone: only they and the services on the same machine meet there. */
+  readonly allowsLoopback: boolean;
+  /** Empty: all. */
+  readonly networks: readonly Network[];
+}
+
+/** Words of 32 bits: one of an IPv4 address, four of an IPv6 address. */
+type Words = readonly number[];
+
+/** All addresses that begin with the same bits. */
+export interface Network {
+  readonly words: Words;
+  readonly masks: Words;
+}
+
+/** The first range that covers an address decides. */
+const ranges: readonly (readonly [Network, TargetProblem | undefined])[] = [
+  ...within('address of a cloud metadata service', [
+    '100.100.100.200', // Alibaba Cloud
+    'fd00:100::100:200',
+    '168.63.129.16', // Azure
+    '192.0.0.192', // Oracle Cloud
+    'fd00:c1::a9fe:a9fe',
+    'fd00:ec2::/32', // AWS
+    'fd20:ce::254', // Google Cloud
+    'fd00:42::42', // Scaleway
+    'fd00:a9fe:a9fe::1', // Akamai
+  ]),
+  ...within('unspecified address', ['0.0.0.0/8', '::']),
+  ...within('loopback address', ['127.0.0.0/8', '::1']),
+  ...within('link-local address', ['169.254.0.0/16', 'fe80::/10']),
+  ...within('multicast address', ['224.0.0.0/4', 'ff00::/8']),
+  ...within('broadcast address', ['255.255.255.255']),
+  // For protocols and documentation, or not assigned.
+  ...within('reserved address', ['192.0.0.0/24', '192.0.2.0/24', '198.51.100.0/24', '203.0.113.0/24', '240.0.0.0/4']),
+  ...within('reserved address', ['2001::/23', '2001:db8::/32', '3fff::/20']),
+  ...within(undefined, ['0.0.0.0/0', '2000::/3', 'fc00::/7']),
+  ...within('reserved address', ['::/0']),
+];
+
+function within(problem: TargetProblem | undefined, networks: readonly string[]) {
+  return networks.map((text) => [must(parseNetwork(text), text), problem] as const);
+}
+
+/**
+ * Says why a member must not connect to an address, which anyone who registers an instance can choose. Judge what the
+ * lookup of a name returned, and connect to exactly that.
+ *
+ * @returns Undefined: it may.
+ */
+export function targetProblem(address: string, port: number, rules: TargetRules): TargetProblem | undefined {
+  const words = wordsOf(address);
+  if (words === undefined) return 'not an IP address';
+  const [, problem] = must(
+    ranges.find(([network]) => covers(network, words)),
+    'range',
+  );
+  if (problem !== undefined && !(problem === 'loopback address' && rules.allowsLoopback)) return problem;
+  if (rules.listening.some((one) => one.port === port && isSame(wordsOf(one.address), words)))
+    return 'port of a member';
+  if (rules.networks.length === 0 || rules.networks.some((network) => covers(network, words))) return undefined;
+  return 'outside the networks that the members may check';
+}
+
+/**
+ * A network in CIDR notation; without a length, a single address. Undefined if it is none, if it has bits beyond its
+ * length, or if it names IPv4 addresses in an IPv6 notation.
+ */
+export function parseNetwork(text: string): Network | undefined {
+  const [, address = '', lengthText] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  const words = wordsOf(address);
+  if (words === undefined || (words.length === 1 && !isIPv4(address))) return undefined;
+  const length = Number(lengthText ?? 32 * words.length);
+  const masks = words.map((_, i) => maskOf(length - 32 * i));
+  const isExact = words.every((word, i) => (word & ~(masks[i] ?? 0)) === 0);
+  return length <= 32 * words.length && isExact ? { words, masks } : undefined;
+}
+
+export function isWithin(address: string, networks: readonly Network[]): boolean {
+  const words = wordsOf(address);
+  return words !== undefined && networks.some((network) => covers(network, words));
+}
+
+/** A word that begins with so many ones. */
+function maskOf(ones: number): number {
+  if (ones <= 0) return 0;
+  return ones >= 32 ? 0xffffffff : (0xffffffff << (32 - ones)) >>> 0;
+}
+
+function covers({ words, masks }: Network, address: Words): boolean {
+  if (words.length !== address.length) return false;
+  for (let i = 0; i < words.length; i += 1) {
+    if ((((words[i] ?? 0) ^ (address[i] ?? 0)) & (masks[i] ?? 0)) !== 0) return false;
+  }
+  return true;
+}
+
+function isSame(one: Words | undefined, other: Words): boolean {
+  return one?.length === other.length && one.every((word, i) => word === other[i]);
+}
+
+/** An IPv6 address that leads to an IPv4 address is read as that. */
+function wordsOf(address: string): Words | undefined {
+  const bytes = addressBytes(address);
+  if (bytes === undefined) return undefined;
+  if (bytes.length === 4) return [bytes.readUInt32BE()];
+  const words = [0, 4, 8, 12].map((at) => bytes.readUInt32BE(at));
+  const [first = 0, second = 0, third = 0, last = 0] = words;
+  const isMapped = first === 0 && second === 0 && third === 0xffff;
+  const isNat64 = first === 0x0064ff9b && second === 0 && third === 0;
+  if (isMapped || isNat64) return [last];
+  const is6to4 = first >>> 16 === 0x2002;
+  return is6to4 ? [((first << 16) | (second >>> 16)) >>> 0] : words;
+}

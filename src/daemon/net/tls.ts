@@ -1,0 +1,157 @@
+import type { X509Certificate } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { createServer, type Server, TLSSocket } from 'node:tls';
+import { isLoopback } from '../../base/net/loopback.ts';
+import type { Clock } from '../../base/clock.ts';
+
+/** The certificate of a member, and the authorities that it trusts, as PEM. Each authority is one certificate. */
+export interface TlsMaterial {
+  readonly certificate: string;
+  readonly key: string;
+  readonly memberAuthorities: readonly string[];
+  /** Empty: client certificates are not trusted. */
+  readonly clientAuthorities: readonly string[];
+}
+
+/** The files may be renewed at any time. Read `material` at each use; a server also needs `onChange`. */
+export interface TlsSource {
+  readonly material: TlsMaterial;
+  onChange(listener: () => void): void;
+}
+
+/**
+ * Calls `listener` when the authorities of these callers change. Members also call the port for clients.
+ *
+ * @param listener `isWithdrawn`: an authority was removed. Open connections still have the identity that it had
+ * confirmed.
+ */
+export function onAuthorities(
+  source: TlsSource,
+  callers: TlsDoorOptions['callers'],
+  listener: (isWithdrawn: boolean) => void,
+): void {
+  const present = (): readonly string[] => {
+    const { memberAuthorities, clientAuthorities } = source.material;
+    const ofMembers = memberAuthorities.map((authority) => `members ${authority}`);
+    return callers === 'members' ? ofMembers : [...ofMembers, ...clientAuthorities];
+  };
+  let last = present();
+  source.onChange(() => {
+    const before = last;
+    last = present();
+    const isWithdrawn = before.some((authority) => !last.includes(authority));
+    if (isWithdrawn || last.some((authority) => !before.includes(authority))) listener(isWithdrawn);
+  });
+}
+
+/** How a member uses TLS. */
+export interface TlsOptions {
+  readonly source: TlsSource;
+  /** Accepts plaintext as well, and uses it if the other side has no TLS yet. */
+  readonly allowsPlaintext: boolean;
+}
+
+/** Time limit for the handshake of a caller, ms. */
+const handshakeMsMax = 5_000;
+
+/** The first byte of a TLS connection. */
+export const tlsHandshake = 0x16;
+
+/** A resumed session still counts as authorised after its certificate has expired, so check the dates. */
+export function isInForce({ validFrom, validTo }: X509Certificate, wallMs: number): boolean {
+  return Date.parse(validFrom) <= wallMs && wallMs < Date.parse(validTo);
+}
+
+export interface TlsDoorOptions {
+  readonly source: TlsSource;
+  /** `members`: the handshake fails without a member's certificate. `clients`: the owner checks the caller. */
+  readonly callers: 'members' | 'clients';
+  readonly protocol: 'h2' | 'http/1.1';
+  readonly onConnection: (socket: TLSSocket) => void;
+}
+
+/**
+ * Makes the TLS handshake on connections that another server has accepted. When an authority is withdrawn, it closes
+ * its connections. The callers reconnect, and must have a certificate of a remaining authority.
+ */
+export class TlsDoor {
+  readonly #server: Server;
+  /** Each connection as accepted, and again after its handshake. */
+  readonly #sockets = new Set<Socket>();
+
+  constructor({ source, callers, protocol, onConnection }: TlsDoorOptions) {
+    const context = (): object => {
+      const { certificate, key, clientAuthorities, memberAuthorities } = source.material;
+      return { cert: certificate, key, ca: [...(callers === 'members' ? memberAuthorities : clientAuthorities)] };
+    };
+    this.#server = createServer(
+      {
+        ...context(),
+        requestCert: true,
+        rejectUnauthorized: callers === 'members',
+        minVersion: 'TLSv1.2',
+        ALPNProtocols: [protocol],
+        handshakeTimeout: handshakeMsMax,
+      },
+      (socket) => {
+        this.#hold(socket);
+        onConnection(socket);
+      },
+    );
+    this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
+    source.onChange(() => this.#server.setSecureContext(context()));
+    onAuthorities(source, callers, (isWithdrawn) => {
+      for (const socket of this.#sockets) {
+        // A caller without a trusted certificate may have one of the new authority.
+        if (isWithdrawn || (socket instanceof TLSSocket && !socket.authorized)) socket.destroy();
+      }
+    });
+  }
+
+  take(socket: Socket): void {
+    this.#hold(socket);
+    this.#server.emit('connection', socket);
+  }
+
+  #hold(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => this.#sockets.delete(socket));
+  }
+}
+
+/**
+ * Reads the first bytes of a connection to detect its protocol, and puts them back. Closes the connection if they do
+ * not arrive in time.
+ */
+export function firstBytes(
+  socket: Socket,
+  { clock, count, withinMs }: { readonly clock: Clock; readonly count: number; readonly withinMs: number },
+  onBytes: (bytes: Buffer) => void,
+): void {
+  const timer = clock.setTimer(withinMs, () => socket.destroy(), { unref: true });
+  const onError = (): void => void socket.destroy();
+  const onReadable = (): void => {
+    const bytes = socket.read(count) as Buffer | null;
+    if (bytes === null) return;
+    release();
+    socket.unshift(bytes);
+    onBytes(bytes);
+  };
+  const release = (): void => {
+    timer.cancel();
+    socket.off('readable', onReadable).off('error', onError).off('end', onError).off('close', release);
+  };
+  socket.on('readable', onReadable).on('error', onError).on('end', onError).on('close', release);
+}
+
+export interface ClientTlsOptions extends TlsOptions {
+  /** Clients need no certificate. */
+  readonly allowsAnonymous: boolean;
+  /** Plaintext from a loopback address is taken. False: it may come from a proxy. */
+  readonly allowsLocalPlaintext: boolean;
+}
+
+/** Whether a client may use this connection without TLS. */
+export function mayBePlaintext(tls: ClientTlsOptions, { remoteAddress = '' }: Socket): boolean {
+  return tls.allowsPlaintext || (tls.allowsLocalPlaintext && isLoopback(remoteAddress));
+}

@@ -1,0 +1,103 @@
+import { defaultTextMapGetter, defaultTextMapSetter, ROOT_CONTEXT, trace, TraceFlags } from '@opentelemetry/api';
+import { W3CTraceContextPropagator } from '@opentelemetry/core';
+import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
+import { resourceFromAttributes } from '@opentelemetry/resources';
+import { AlwaysOffSampler, AlwaysOnSampler, type Sampler, TracerProvider } from '@opentelemetry/sdk-trace';
+import { CallSpan, spanKinds, type SpanSource, type SpanTools, type TakenCall } from '../../base/call-span.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Random } from '../../base/random.ts';
+import { TokenBucket } from '../../base/limits/token-bucket.ts';
+import { spanBounds, SpanQueue } from './span-queue.ts';
+
+/** The key `tracing` of members and gateways. */
+export interface TracingSettings {
+  /** Of OTLP over HTTP; '': no tracing. */
+  readonly endpoint: string;
+  readonly samplePercent: number;
+  readonly callsPerSecondMax: number;
+}
+
+export interface SpanExportOptions {
+  readonly settings: TracingSettings;
+  /** Attributes of the process, such as `service.name`. */
+  readonly resource: Readonly<Record<string, string>>;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** @param cause `rate`: above `callsPerSecondMax`. `queue`: the collector is slow. `collector`: it fails. */
+  readonly onDropped: (cause: 'rate' | 'queue' | 'collector', spans: number) => void;
+  /** At most once in `spanBounds.pauseMs`. */
+  readonly onFailed: (message: string, error: unknown) => void;
+}
+
+const asServer = { kind: spanKinds.server };
+const percentSteps = 1_000_000;
+const propagator = new W3CTraceContextPropagator();
+
+/** Records calls of a member or gateway, and sends their spans to a collector. Registers nothing for the process. */
+export class SpanExport implements SpanSource {
+  readonly #options: SpanExportOptions;
+  readonly #queue: SpanQueue;
+  readonly #recording: SpanTools;
+  readonly #silent: SpanTools;
+  /** Strangers cannot use up what callers with a credential have. */
+  readonly #buckets: Readonly<Record<'known' | 'others', TokenBucket>>;
+
+  constructor(options: SpanExportOptions) {
+    const { clock, onDropped, resource, settings } = (this.#options = options);
+    const exporter = new OTLPTraceExporter({ url: settings.endpoint, timeoutMillis: spanBounds.exportMsMax });
+    const onFailed = (error: unknown): void =>
+      options.onFailed('the collector takes no spans: start it, or correct tracing.endpoint', error);
+    const queue = (this.#queue = new SpanQueue({ exporter, clock, onDropped, onFailed }));
+    const toolsOf = (sampler: Sampler): SpanTools => {
+      const parts = { sampler, resource: resourceFromAttributes(resource), spanProcessors: [queue] };
+      const tracer = new TracerProvider(parts).getTracer('rollcall');
+      return {
+        clock,
+        start: (name, given, parent) => tracer.startSpan(name, given, parent as typeof ROOT_CONTEXT),
+        within: trace.setSpan as unknown as SpanTools['within'],
+        inject: (context, headers) => propagator.inject(context as typeof ROOT_CONTEXT, headers, defaultTextMapSetter),
+      };
+    };
+    this.#recording = toolsOf(new AlwaysOnSampler());
+    this.#silent = toolsOf(new AlwaysOffSampler());
+    const bucket = (): TokenBucket => new TokenBucket(settings.callsPerSecondMax, clock);
+    this.#buckets = { known: bucket(), others: bucket() };
+  }
+
+  begin(call: TakenCall): CallSpan | undefined {
+    const { isKnown, isStream = false, name } = call;
+    const parent = propagator.extract(ROOT_CONTEXT, call, defaultTextMapGetter);
+    const flags = trace.getSpanContext(parent)?.traceFlags;
+    const isWanted = !isStream && (flags === undefined || (flags & TraceFlags.SAMPLED) !== 0);
+    // A stranger could choose the id of its trace, so chance decides and not the id.
+    const decides = isKnown && flags !== undefined;
+    if (isWanted && (decides || this.#isDrawn()) && this.#hasRoom(isKnown)) {
+      return new CallSpan(this.#recording, name, asServer, parent);
+    }
+    // The decision of a known caller still counts for the programs that follow.
+    return decides ? undefined : new CallSpan(this.#silent, name, asServer, parent);
+  }
+
+  /** Sends what waits, for `graceMs` at most. */
+  close(graceMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.setTimer(graceMs, resolve);
+      void this.#queue.shutdown().then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  #isDrawn(): boolean {
+    const { random, settings } = this.#options;
+    return random.below('sample', percentSteps) < (settings.samplePercent / 100) * percentSteps;
+  }
+
+  #hasRoom(isKnown: boolean): boolean {
+    const { isPaused } = this.#queue;
+    if (!isPaused && this.#buckets[isKnown ? 'known' : 'others'].take()) return true;
+    this.#options.onDropped(isPaused ? 'collector' : 'rate', 1);
+    return false;
+  }
+}

@@ -1,0 +1,47 @@
+import { formatAge } from '../base/text/duration.ts';
+import type { Drain, DrainSelector, Instance } from '../client/types.ts';
+import { shownWord } from './shell-word.ts';
+
+// For people: whether an instance can be called, and why.
+
+/** What keeps an instance out besides its own status. */
+function hindrances({ condition }: Instance): string[] {
+  return [
+    ...(condition?.drain === undefined ? [] : ['drained']),
+    ...(condition?.failure === undefined ? [] : ['failing']),
+  ];
+}
+
+/** `up`, `drained`, `failing`, or `down` as the instance says itself; several separated by commas. */
+export function stateText(instance: Instance): string {
+  const hindered = hindrances(instance);
+  const { status } = instance;
+  return status === 'up' && hindered.length > 0 ? hindered.join(',') : [status, ...hindered].join(',');
+}
+
+/** `drained by token:ops 5m ago, ends in 25m: new disk`. */
+export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs: number): string {
+  const ends = expiresMs === 0 ? '' : `, ends in ${formatAge(Math.max(0, expiresMs - nowMs))}`;
+  const why = reason === '' ? '' : `: ${reason}`;
+  return `drained by ${identity} ${formatAge(Math.max(0, nowMs - timeMs))} ago${ends}${why}`;
+}
+
+/** What a drain covers: `web/web-1`, `version 1.4.0 of web`. */
+export function coveredText(service: string, selector: DrainSelector): string {
+  if ('id' in selector) return `${service}/${selector.id}`;
+  if ('version' in selector) return `version ${selector.version} of ${service}`;
+  return 'zone' in selector ? `zone ${selector.zone} of ${service}` : `all of ${service}`;
+}
+
+/** The same as an option of `rollcall drain`, as a shell reads it. */
+export function selectorOption(selector: DrainSelector): string {
+  const [[name, value] = ['', '']] = Object.entries(selector);
+  if (value === true) return `--${name}`;
+  const text = String(value);
+  return `--${name} ${shownWord(text)}`;
+}
+
+/** Whether its service has registered no port, so that nobody can call it. Only the first endpoint may lack one. */
+export function isPortless({ endpoints }: Instance): boolean {
+  return endpoints.length === 1 && endpoints[0]?.port === 0;
+}

@@ -1,0 +1,27 @@
+import type { FallbackReport, RemoteReport } from '../client/traffic/remote-types.ts';
+
+// For people, in a terminal and on the page: other clusters, and where a fallback sends calls.
+
+/** How long before it expires a token or an authority should be renewed. */
+const renewWithinMs = 14 * 86_400_000;
+
+/** What is wrong with a remote, or soon will be. */
+export function remoteTroubles({ caExpiresMs, problem, tokenExpiresMs }: RemoteReport, nowMs: number): string[] {
+  const ends = Object.entries({ token: tokenExpiresMs, authority: caExpiresMs })
+    .filter(([, ms]) => ms > 0 && ms - nowMs < renewWithinMs)
+    .map(
+      ([what, ms]) => `its ${what} ${ms < nowMs ? 'expired' : 'expires'} on ${new Date(ms).toISOString().slice(0, 10)}`,
+    );
+  return [...(problem === '' ? [] : [problem]), ...ends];
+}
+
+/** A first line that says why, then one for each other cluster. */
+export function fallbackLines({ atLeast, callable, places }: FallbackReport): string[] {
+  const isReturning = callable >= atLeast && places.some(({ percent }) => percent > 0);
+  const returning = isReturning ? '; the calls are coming back step by step' : '';
+  const each = places.map(({ callable: there, cluster, hasGateway, percent, problem }) => {
+    const gets = hasGateway ? 'is called only through gateways' : `gets ${percent}% of the calls`;
+    return `${cluster} ${gets}: ${there} can be called there${problem === '' ? '' : `; ${problem}`}`;
+  });
+  return [`${callable} can be called here, and the fallback wants ${atLeast}${returning}`, ...each];
+}

@@ -1,0 +1,118 @@
+// What a sync tells the cluster about itself. The command line and the web UI read it.
+import { formatAge } from '../base/text/duration.ts';
+
+/** Has a key with the status of each sync, and a lock that its active process holds. */
+export const syncNamespace = 'rollcall-sync';
+
+/** Into Rollcall, or out of it. */
+export const directions = ['import', 'export'] as const;
+export type Direction = (typeof directions)[number];
+
+export const holdReasons = ['last', 'many', 'restart'] as const;
+export type HoldReason = (typeof holdReasons)[number];
+
+export interface LeftOut {
+  readonly service: string;
+  readonly id: string;
+  readonly reason: string;
+}
+
+/** Copies whose originals are missing, and that stay for now. */
+export interface Waiting {
+  readonly reason: HoldReason;
+  readonly copies: number;
+  /** Unix milliseconds. */
+  readonly untilMs: number;
+}
+
+export interface DirectionStatus {
+  readonly direction: Direction;
+  readonly copies: number;
+  readonly services: number;
+  /** The first ones. */
+  readonly serviceNames: readonly string[];
+  /** When source and target were last known to be in step, Unix milliseconds; 0: never. */
+  readonly currentMs: number;
+  /** Why nothing is copied now; '': all is well. */
+  readonly problem: string;
+  readonly waiting: readonly Waiting[];
+  readonly leftOut: number;
+  /** The first ones. */
+  readonly leftOutInstances: readonly LeftOut[];
+}
+
+export interface SyncStatus {
+  readonly name: string;
+  readonly kind: string;
+  readonly url: string;
+  /** Of the services in Rollcall. */
+  readonly namespace: string;
+  readonly directions: readonly DirectionStatus[];
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
+const countOf = (value: unknown): number => (Number.isSafeInteger(value) ? Math.max(0, Number(value)) : 0);
+const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+const fieldsOf = (value: unknown): Fields => (typeof value === 'object' && value !== null ? (value as Fields) : {});
+
+/** Reads the value of a key. Others may have written it, and newer versions. Undefined: it is no status. */
+export function statusIn(name: string, text: string): SyncStatus | undefined {
+  let fields: Fields;
+  try {
+    fields = fieldsOf(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+  const { kind, namespace, url } = fields;
+  if (typeof kind !== 'string') return undefined;
+  const found = listOf(fields['directions']).flatMap((each) => directionIn(fieldsOf(each)) ?? []);
+  return { name, kind, url: textOf(url), namespace: textOf(namespace), directions: found };
+}
+
+function directionIn(fields: Fields): DirectionStatus | undefined {
+  const direction = directions.find((each) => each === fields['direction']);
+  const { copies, currentMs, leftOut, leftOutInstances, problem, serviceNames, services, waiting } = fields;
+  return (
+    direction && {
+      direction,
+      copies: countOf(copies),
+      services: countOf(services),
+      serviceNames: listOf(serviceNames).map(textOf),
+      currentMs: countOf(currentMs),
+      problem: textOf(problem),
+      waiting: listOf(waiting)
+        .map(fieldsOf)
+        .flatMap((each) => {
+          const reason = holdReasons.find((known) => known === each['reason']);
+          return reason ? { reason, copies: countOf(each['copies']), untilMs: countOf(each['untilMs']) } : [];
+        }),
+      leftOut: countOf(leftOut),
+      leftOutInstances: listOf(leftOutInstances)
+        .map(fieldsOf)
+        .map(({ id, reason, service }) => ({ service: textOf(service), id: textOf(id), reason: textOf(reason) })),
+    }
+  );
+}
+
+const holdTexts: Readonly<Record<HoldReason, string>> = {
+  last: 'the source lists no other instance of their services',
+  many: 'many instances have left the source together',
+  restart: 'the source has failed or restarted',
+};
+
+export function waitingText({ copies, reason, untilMs }: Waiting, nowMs: number): string {
+  const subject = copies === 1 ? '1 copy without an original stays' : `${copies} copies without originals stay`;
+  return `${subject} for up to ${formatAge(Math.max(0, untilMs - nowMs))}: ${holdTexts[reason]}`;
+}
+
+/** `current`, or how old the copies are. */
+export function ageText({ currentMs, problem }: DirectionStatus, isRunning: boolean, nowMs: number): string {
+  if (currentMs === 0) return 'nothing copied yet';
+  return isRunning && problem === '' ? 'current' : `${formatAge(Math.max(0, nowMs - currentMs))} old`;
+}
+
+export function wayText(name: string, direction: Direction): string {
+  return direction === 'import' ? `from ${name}` : `to ${name}`;
+}

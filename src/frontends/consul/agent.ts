@@ -1,0 +1,204 @@
+import { isLoopback } from '../../base/net/loopback.ts';
+import { type Answer, type Area, type Asked, need, PlainText, Unknown } from './asked.ts';
+import { fieldsOf } from './body.ts';
+import { checkedStatus } from './registrations/check-definition.ts';
+import { filterFor } from './filter.ts';
+import { LazyJson } from './responses/lazy-json.ts';
+import type { Members } from './members.ts';
+import { BadRequest, type Parameters } from './parameters.ts';
+import type { Registered } from './registrations/registered.ts';
+import type { AgentCaller, Registrations } from './registrations/registrations.ts';
+import type { ServiceReads } from './service-reads.ts';
+import { isOfService, sample, type Service, type ServiceEntry, worstOf } from './shapes.ts';
+import type { Status } from './registrations/written.ts';
+
+export interface AgentParts {
+  readonly members: Members;
+  readonly registrations: Registrations;
+  readonly services: ServiceReads;
+}
+
+const bodyBytesMax = 512 * 1024;
+const wordStatuses: ReadonlyMap<string, Status> = new Map([
+  ['pass', 'passing'],
+  ['warn', 'warning'],
+  ['fail', 'critical'],
+]);
+/** What load balancers read. */
+const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
+
+/**
+ * The calls of a program to the agent on its machine: `agent/`. There are no agents here. A caller on the machine of a
+ * member counts as one on the node of that member, any other as one on a node with the name of its address.
+ */
+export class Agent implements Area {
+  readonly #parts: AgentParts;
+
+  constructor(parts: AgentParts) {
+    this.#parts = parts;
+  }
+
+  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+    const { members } = this.#parts;
+    const [area = '', kind = '', ...rest] = path.split('/');
+    const id = rest.join('/');
+    if (path === 'self') return this.#read(asked, () => members.self(asked));
+    if (path === 'members') return this.#read(asked, () => members.agents(asked));
+    if (path === 'services') return this.#services(asked);
+    if (path === 'checks') return this.#checks(asked);
+    if (path === 'service/register') return this.#register(asked);
+    if (path === 'check/register') return this.#registerCheck(asked);
+    if (area === 'health' && kind === 'service') return this.#health(asked, rest);
+    if (path === 'maintenance') return this.#maintainNode(asked);
+    if (area === 'service' && kind !== '') {
+      const changed = id === '' ? undefined : await this.#changeService(asked, kind, id);
+      return changed ?? this.#read(asked, () => this.#one(asked, path.slice('service/'.length)));
+    }
+    if (area === 'check' && id !== '') return this.#changeCheck(asked, kind, id);
+    return undefined;
+  }
+
+  async #read(asked: Asked, read: () => unknown): Promise<Answer> {
+    need('GET', asked);
+    return { body: await read() };
+  }
+
+  async #services(asked: Asked): Promise<Answer> {
+    const filter = filterFor(asked.parameters, serviceOf(sample));
+    const body = LazyJson.object(await this.#own(asked), (entry) =>
+      [entry]
+        .filter(isOfService)
+        .map(serviceOf)
+        .filter(filter)
+        .map((each) => [each.ID, each]),
+    );
+    return this.#read(asked, () => body);
+  }
+
+  async #checks(asked: Asked): Promise<Answer> {
+    const filter = filterFor(asked.parameters, sample.Checks[0]);
+    // Consul's agents do not list the check of their own machine.
+    const body = LazyJson.object(await this.#own(asked), ({ Checks: checks }) =>
+      checks.filter((each) => each.CheckID !== 'serfHealth' && filter(each)).map((each) => [each.CheckID, each]),
+    );
+    return this.#read(asked, () => body);
+  }
+
+  async #one(asked: Asked, id: string): Promise<object> {
+    const { registrations, services } = this.#parts;
+    services.authorizeList(asked.caller);
+    const name = await registrations.readable(id, this.#agentOf(asked));
+    const [entry] = services.own([name], asked.caller);
+    if (entry === undefined) throw new Unknown(`Unknown service ID ${JSON.stringify(id)}`);
+    return serviceOf(entry);
+  }
+
+  async #register(asked: Asked): Promise<Answer> {
+    need('PUT', asked);
+    const fields = await fieldsOf(asked.request, bodyBytesMax);
+    const replacesChecks = asked.parameters.flag('replace-existing-checks');
+    await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked));
+    return { body: undefined };
+  }
+
+  async #registerCheck(asked: Asked): Promise<Answer> {
+    need('PUT', asked);
+    const fields = await fieldsOf(asked.request, bodyBytesMax);
+    if (fields.text('Name') === '') throw new BadRequest('Missing check name');
+    await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked));
+    return { body: undefined };
+  }
+
+  async #changeService(asked: Asked, kind: string, id: string): Promise<Answer | undefined> {
+    const { registrations } = this.#parts;
+    const { parameters } = asked;
+    if (kind === 'deregister') {
+      need('PUT', asked);
+      await registrations.deregister(id, this.#agentOf(asked));
+      return { body: undefined };
+    }
+    if (kind !== 'maintenance') return undefined;
+    need('PUT', asked);
+    await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(asked));
+    return { body: undefined };
+  }
+
+  async #maintainNode(asked: Asked): Promise<Answer> {
+    need('PUT', asked);
+    await this.#parts.registrations.setNodeMaintenance(maintenanceIn(asked.parameters), this.#agentOf(asked));
+    return { body: undefined };
+  }
+
+  async #changeCheck(asked: Asked, kind: string, id: string): Promise<Answer | undefined> {
+    const { registrations } = this.#parts;
+    const status = wordStatuses.get(kind);
+    if (status === undefined && kind !== 'update' && kind !== 'deregister') return undefined;
+    need('PUT', asked);
+    const by = this.#agentOf(asked);
+    if (kind === 'deregister') {
+      await registrations.deregisterCheck(id, by);
+    } else if (status === undefined) {
+      const fields = await fieldsOf(asked.request, bodyBytesMax);
+      await registrations.setStatus(id, checkedStatus(fields.text('Status')), fields.text('Output'), by);
+    } else {
+      await registrations.setStatus(id, status, asked.parameters.text('note'), by);
+    }
+    return { body: undefined };
+  }
+
+  /** The worst status of a service on this node, as a status of HTTP. */
+  async #health(asked: Asked, [kind, ...rest]: readonly string[]): Promise<Answer | undefined> {
+    const name = rest.join('/');
+    if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
+    need('GET', asked);
+    const found: ServiceEntry[] = [];
+    const matches = (each: Registered): boolean =>
+      kind === 'id' ? each.id === name : each.name.service === name.toLowerCase();
+    await asked.work.forEach(await this.#own(asked, matches), (entry) => {
+      asked.work.retain(JSON.stringify(entry).length);
+      if (kind === 'id' || entry.Service.Service === name) found.push(entry);
+    });
+    const [first] = found;
+    if (first === undefined) throw new Unknown(`Unknown service ${JSON.stringify(name)}`);
+    const worst = worstOf((kind === 'id' ? [first] : found).flatMap(({ Checks: checks }) => checks));
+    const status = statusCodes[worst];
+    if (asked.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
+    return { status, body: kind === 'id' ? healthOf(first) : LazyJson.array(found, (entry) => [healthOf(entry)]) };
+  }
+
+  async #own(asked: Asked, matches: (each: Registered) => boolean = () => true): Promise<Iterable<ServiceEntry>> {
+    const { registrations, services } = this.#parts;
+    const onNode = await registrations.onNode(this.#agentOf(asked));
+    return services.own(
+      onNode.filter(matches).map(({ name }) => name),
+      asked.caller,
+    );
+  }
+
+  #agentOf({ caller, namespace, request, signal }: Asked): AgentCaller {
+    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d)/, '');
+    const member = isLoopback(address) || address === '' ? this.#parts.members.own() : undefined;
+    const node = member === undefined ? { name: address, address } : { name: member.Node, address: member.Address };
+    return { caller, namespace, node, address, signal };
+  }
+}
+
+type AgentService = Omit<Service, 'CreateIndex' | 'ModifyIndex' | 'TaggedAddresses'> & { readonly Datacenter: string };
+
+/** As an agent shows it, which knows nothing of indexes. */
+function serviceOf({ Node: node, Service: service }: ServiceEntry): AgentService {
+  const { CreateIndex: _, ModifyIndex: __, TaggedAddresses: tagged, ...shown } = service;
+  const isTagged = Object.keys(tagged).length > 0;
+  return { ...shown, ...(isTagged ? { TaggedAddresses: tagged } : {}), Datacenter: node.Datacenter };
+}
+
+/** Why something goes into maintenance. Undefined: it comes back. */
+function maintenanceIn(parameters: Parameters): string | undefined {
+  if (!parameters.has('enable')) throw new BadRequest('Missing value for enable');
+  const reason = parameters.text('reason') || 'Maintenance mode is on: nobody gave a reason';
+  return parameters.flag('enable') ? reason : undefined;
+}
+
+function healthOf(entry: ServiceEntry): object {
+  return { AggregatedStatus: worstOf(entry.Checks), ...entry, Service: serviceOf(entry) };
+}

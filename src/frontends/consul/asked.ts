@@ -1,0 +1,84 @@
+import type { IncomingMessage } from 'node:http';
+import type { Caller } from '../../registry/api/types.ts';
+import type { Parameters } from './parameters.ts';
+import type { ResponseWork } from './responses/response-work.ts';
+
+/** One request, with its caller. */
+export interface Asked {
+  readonly parameters: Parameters;
+  readonly caller: Caller;
+  readonly namespace: string;
+  /** The name of this cluster, or of another one that the request asks for. */
+  readonly datacenter: string;
+  readonly request: IncomingMessage;
+  /** Aborted when the client has gone. */
+  readonly signal: AbortSignal;
+  readonly work: ResponseWork;
+}
+
+export interface Answer {
+  /** Default: 200. */
+  readonly status?: number;
+  /** Bytes, `PlainText`, `LazyJson` or its chunks, or a small value that becomes JSON. Undefined: no body. */
+  readonly body: unknown;
+  /** The body has numbers above 2^53 as bigints. */
+  readonly isWide?: boolean;
+  /** Undefined: nobody can wait for it. */
+  readonly index?: number;
+}
+
+/** The call failed, and clients may try it again: they take a 500 so. */
+export class Failed extends Error {}
+
+/** Paths that begin with the same word, such as `health/`. */
+export interface Area {
+  /**
+   * @param path What follows that word, decoded. Ids and keys may have slashes.
+   * @returns Undefined: there is no such call.
+   */
+  answer(asked: Asked, path: string): Promise<Answer | undefined>;
+}
+
+export class PlainText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** Nothing has the requested id or path. */
+export class Unknown extends Error {}
+
+/** Consul has the call, or a part of it, and Rollcall does not. */
+export class Unsupported extends Error {}
+
+/** @param what Completes "Rollcall does not answer". */
+export function unsupported(what: string): Unsupported {
+  return new Unsupported(`Rollcall does not answer ${what}; docs/consul.md lists what works`);
+}
+
+/** The path has another method. */
+export class WrongMethod extends Error {
+  readonly allowed: string;
+
+  constructor(allowed: string) {
+    super(`Method not allowed: use ${allowed}`);
+    this.allowed = allowed;
+  }
+}
+
+/** @throws WrongMethod */
+export function need(method: 'GET' | 'PUT', { request }: Asked): void {
+  const isAllowed = request.method === method || (method === 'GET' && request.method === 'HEAD');
+  if (!isAllowed) throw new WrongMethod(method);
+}
+
+/** @throws Failed for another one than this cluster. '': this one. */
+export function checkDatacenter(name: string, own: string): void {
+  if (name !== '' && name.toLowerCase() !== own) throw new Failed('No path to datacenter');
+}
+
+export function isRead({ request: { method } }: Asked): boolean {
+  return method === 'GET' || method === 'HEAD';
+}

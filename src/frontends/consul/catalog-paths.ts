@@ -1,0 +1,122 @@
+import { nodeService } from '../../base/instances/placed-id.ts';
+import { type Answer, type Area, type Asked, need } from './asked.ts';
+import type { CatalogWrites } from './registrations/catalog-writes.ts';
+import { filterFor } from './filter.ts';
+import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
+import type { Members } from './members.ts';
+import type { RegisteredInstances } from './registrations/registered.ts';
+import { nodeTest, type ServiceReads } from './service-reads.ts';
+import { catalogOf, isOfService, type Node, sample, type Service, type ServiceEntry } from './shapes.ts';
+import type { Waiting } from './waiting.ts';
+
+export interface CatalogParts {
+  readonly members: Members;
+  readonly registered: RegisteredInstances;
+  readonly services: ServiceReads;
+  readonly waiting: Waiting;
+  readonly writes: CatalogWrites;
+}
+
+/** All nodes with their services: `catalog/`. */
+export class CatalogPaths implements Area {
+  readonly #parts: CatalogParts;
+
+  constructor(parts: CatalogParts) {
+    this.#parts = parts;
+  }
+
+  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+    if (path === 'register') return this.#parts.writes.register(asked);
+    if (path === 'deregister') return this.#parts.writes.deregister(asked);
+    const [kind = '', ...rest] = path.split('/');
+    const name = rest.join('/');
+    const read = this.#readOf(name === '' ? kind : `${kind}/`);
+    if (read === undefined) return undefined;
+    need('GET', asked);
+    return read(asked, name);
+  }
+
+  /** Checks of a node, and of the services on it. */
+  async checksOnNode(asked: Asked, name: string): Promise<Answer> {
+    const index = await this.#untilChanged(asked);
+    const filter = filterFor(asked.parameters, sample.Checks[0]);
+    // Each service brings the check of its machine.
+    const isNew = firstOccurrence();
+    const body = LazyJson.array(this.#entriesOn(asked, name), ({ Checks: checks }) =>
+      checks.filter((check) => isNew(`${check.ServiceName} ${check.CheckID}`) && filter(check)),
+    );
+    return { index, body };
+  }
+
+  /** Rollcall has no service mesh. */
+  async none(asked: Asked): Promise<Answer> {
+    return { index: await this.#untilChanged(asked), body: [] };
+  }
+
+  #readOf(kind: string): ((asked: Asked, name: string) => Promise<Answer>) | undefined {
+    const { services } = this.#parts;
+    switch (kind) {
+      case 'datacenters':
+        return async () => ({ body: services.datacenters() });
+      case 'services':
+        return (asked) => services.services(asked);
+      case 'service/':
+        return (asked, name) => services.instances(asked, name, catalogOf);
+      case 'connect/':
+        return (asked) => this.none(asked);
+      case 'nodes':
+        return async (asked) => ({ index: await this.#untilChanged(asked), body: this.#nodes(asked) });
+      case 'node/':
+        return (asked, name) => this.#node(asked, name, 'object');
+      case 'node-services/':
+        return (asked, name) => this.#node(asked, name, 'array');
+      default:
+        return undefined;
+    }
+  }
+
+  async #node(asked: Asked, name: string, shape: 'object' | 'array'): Promise<Answer> {
+    const index = await this.#untilChanged(asked);
+    const [first] = this.#entriesOn(asked, name);
+    if (first === undefined) return { index, body: shape === 'object' ? null : { Node: null, Services: null } };
+    const filter = filterFor(asked.parameters, sample.Service);
+    const shown = (entry: ServiceEntry): Service[] => (isOfService(entry) ? [entry.Service].filter(filter) : []);
+    const entries = this.#entriesOn(asked, name);
+    const services =
+      shape === 'array'
+        ? LazyJson.array(entries, shown)
+        : LazyJson.object(entries, (entry) => shown(entry).map((service) => [service.ID, service]));
+    return { index, body: LazyJson.object([{ Node: first.Node, Services: services }], Object.entries) };
+  }
+
+  /** The members, and every node that a client of Consul has named. */
+  #nodes(asked: Asked): LazyJson {
+    const { members, registered, services } = this.#parts;
+    const ofMembers = new Map(members.nodes(asked).map((node) => [node.Node, node]));
+    const firsts = new Map(registered.nodes(asked.namespace).map(({ name, node }) => [node, [name]]));
+    const hasMeta = nodeTest(asked.parameters);
+    const filter = filterFor(asked.parameters, sample.Node);
+    const nodeOf = (name: string): Node | undefined =>
+      ofMembers.get(name) ?? [...services.own(firsts.get(name) ?? [], asked.caller)][0]?.Node;
+    return LazyJson.array([...new Set([...ofMembers.keys(), ...firsts.keys()])].sort(), (name) =>
+      [nodeOf(name)].filter((node) => node !== undefined && hasMeta(node) && filter(node)),
+    );
+  }
+
+  /** The node itself comes first, if it has a record. */
+  #entriesOn(asked: Asked, node: string): Iterable<ServiceEntry> {
+    const { members, registered, services } = this.#parts;
+    const names = registered.onNode(asked.namespace, node).map(({ name }) => name);
+    const records = names.filter(({ service }) => service === nodeService);
+    const others = names.filter(({ service }) => service !== nodeService);
+    const ofMember = members.entries(asked).filter((entry) => entry.Node.Node === node);
+    return chained(services.own(records, asked.caller), ofMember, services.own(others, asked.caller));
+  }
+
+  async #untilChanged(asked: Asked): Promise<number> {
+    const { registered, services, waiting } = this.#parts;
+    const index = await waiting.until(asked, services.allServices(asked));
+    await registered.whole(asked.signal);
+    return index;
+  }
+}

@@ -1,0 +1,209 @@
+import type { FollowedReplica } from '../../../registry/api/change-or-time.ts';
+import { checkKey, checkKeyPrefix } from '../../../registry/api/config/key-checks.ts';
+import type { KeyName } from '../../../registry/api/config/config-types.ts';
+import type { KeysApi } from '../../../registry/api/config/keys-api.ts';
+import { retried } from '../../../registry/api/retried-writes.ts';
+import { seenRecords } from '../../../registry/api/seen-records.ts';
+import type { Access } from '../../../registry/auth/access.ts';
+import type { Clock } from '../../../base/clock.ts';
+import {
+  configKeyOf,
+  configScope,
+  configTableName,
+  configVersionOf,
+  movedBytes,
+} from '../../../core/state-machine/tables/config-table.ts';
+import { type KeyStep, ownKeys, stepBounds } from '../../../core/state-machine/tables/key-steps.ts';
+import { recordsWith, type TableReader, type TableRecord } from '../../../core/state-machine/tables/table.ts';
+import { type Answer, type Area, type Asked, Failed, isRead, unsupported } from '../asked.ts';
+import { bodyOf } from '../body.ts';
+import type { KeyChanges } from './key-changes.ts';
+import { snapshotOf, type SnapshotQuery } from './key-snapshot.ts';
+import { flagsOf, noHold, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { LazyJson } from '../responses/lazy-json.ts';
+import { BadRequest } from '../parameters.ts';
+import { leaseOf } from './session-paths.ts';
+import type { Waiting } from '../waiting.ts';
+
+/** As Consul limits a value. */
+const valueBytesMax = 512 * 1024;
+/** The bytes that one command of a recursive delete moves, plus those of its last key. */
+const deletedBytesMax = 2 * 1024 * 1024;
+/** Values share their memory with the state until they are overwritten, so a response counts only this much of them. */
+const countedValueBytesMax = 64 * 1024 * 1024;
+const noValue = new Uint8Array(0);
+
+export interface KeysOptions {
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly keys: KeysApi;
+  readonly replica: FollowedReplica;
+}
+
+/** Settings as Consul's clients read and write them: `kv/`. */
+export class KeyPaths implements Area {
+  readonly #options: KeysOptions;
+  readonly #waiting: Waiting;
+  readonly #changes: KeyChanges;
+
+  constructor(options: KeysOptions, waiting: Waiting, changes: KeyChanges) {
+    this.#changes = changes;
+    this.#options = options;
+    this.#waiting = waiting;
+  }
+
+  async answer(asked: Asked, key: string): Promise<Answer> {
+    const { namespace, parameters, request } = asked;
+    const name = { namespace, key };
+    const isPrefix = parameters.has('recurse') || parameters.has('keys');
+    if (key === '' && !isPrefix) throw new BadRequest('Missing key name');
+    checkName(key, isPrefix);
+    if (request.method === 'PUT') return { body: await this.#put(name, asked) };
+    if (request.method === 'DELETE') return { body: await this.#delete(name, asked) };
+    if (!isRead(asked)) throw unsupported(`${request.method} /v1/${parameters.path}`);
+    return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
+  }
+
+  async #get(key: string, asked: Asked): Promise<Answer> {
+    const { access, replica } = this.#options;
+    const { caller, namespace, parameters, work } = asked;
+    const scope = configScope(namespace);
+    const authorize = (): unknown => access.check('ConfigGet', caller, () => [`${namespace}/${key}`]);
+    const index = await this.#waiting.until(asked, {
+      authorize,
+      ...this.#changes.subject(scope, (id) => id === key, key),
+    });
+    const record = replica.state.table(configTableName).get(scope, key);
+    if (record === undefined) return { status: 404, body: '', index };
+    if (parameters.has('raw')) return { index, body: configVersionOf(record.value).value };
+    await work.reserve(record.value.length);
+    return this.#response([record], this.#waiting.at(record.modifyRevision));
+  }
+
+  async #list(prefix: string, asked: Asked): Promise<Answer> {
+    const { access } = this.#options;
+    const { caller, namespace, parameters, work } = asked;
+    const scope = configScope(namespace);
+    const authorize = (): unknown => access.check('ConfigList', caller, () => [`${namespace}/${prefix}*`]);
+    const matches = (id: string): boolean =>
+      isBelow(prefix, id) &&
+      (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/${id}`, 'key'));
+    const index = await this.#waiting.until(asked, { authorize, ...this.#changes.subject(scope, matches) });
+    const read = (table: TableReader, afterId: string): Iterable<TableRecord> =>
+      seenRecords(access, caller, {
+        namespace,
+        prefix,
+        kind: 'key',
+        read: (part) => recordsWith(table, scope, part, afterId),
+        nameOf: ({ id }) => id,
+      });
+    const hasValues = !parameters.has('keys');
+    let valueBytes = 0;
+    const rowOf = (record: TableRecord): TableRecord => {
+      if (!hasValues) return { ...record, value: noValue };
+      valueBytes += record.value.length;
+      if (valueBytes <= countedValueBytesMax) work.retain(record.value.length);
+      return record;
+    };
+    const records = await this.#snapshot({ scope, read, matches, rowOf }, asked);
+    const [first] = records;
+    if (first === undefined) return { status: 404, body: '', index };
+    if (!hasValues) return { index, body: foldersOf(records, prefix, parameters.text('separator')) };
+    return parameters.has('raw') ? { index, body: configVersionOf(first.value).value } : this.#response(records, index);
+  }
+
+  #snapshot<Row extends { readonly id: string }>(query: SnapshotQuery<Row>, { work }: Asked): Promise<Iterable<Row>> {
+    return snapshotOf(query, this.#options.replica, this.#changes, work);
+  }
+
+  #response(records: Iterable<TableRecord>, index: number): Answer {
+    const body = LazyJson.array(records, (record) => {
+      const { hold = noHold, ...key } = configKeyOf(record);
+      return [shownKey({ ...hold, ...key }, this.#waiting)];
+    });
+    return { index, isWide: true, body };
+  }
+
+  /** Returns false if a condition does not hold, or another session has the key. */
+  async #put({ key, namespace }: KeyName, { caller, parameters, request }: Asked): Promise<boolean> {
+    const value = await bodyOf(request, valueBytesMax);
+    const written = { key, value, flags: flagsOf(parameters.text('flags')) };
+    const [condition, ...others] = ['cas', 'acquire', 'release'].filter((name) => parameters.has(name));
+    if (others.length > 0) throw new BadRequest(`Conflicting flags: choose one of ${condition}, ${others.join(', ')}`);
+    const session = parameters.text(condition ?? '');
+    const step: KeyStep =
+      condition === undefined
+        ? { kind: 'set', ...written }
+        : condition === 'cas'
+          ? { kind: 'set-at', ...written, revision: revisionAt(session) }
+          : {
+              kind: condition === 'acquire' ? 'lock' : 'unlock',
+              ...written,
+              leaseId: leaseOf(session) ?? unknownLease,
+            };
+    const { failures } = await this.#options.keys.make({ namespace, steps: [step] }, caller);
+    if (failures[0]?.problem === 'no-session') throw new Failed(`invalid session "${session}"`);
+    return failures.length === 0;
+  }
+
+  async #delete({ key, namespace }: KeyName, asked: Asked): Promise<boolean> {
+    const { caller, parameters } = asked;
+    const { keys } = this.#options;
+    const isAny = !parameters.has('cas');
+    if (!parameters.has('recurse')) {
+      const step: KeyStep = isAny
+        ? { kind: 'delete', key }
+        : { kind: 'delete-at', key, revision: revisionAt(parameters.text('cas')) };
+      return (await keys.make({ namespace, steps: [step] }, caller)).failures.length === 0;
+    }
+    if (!isAny) throw new BadRequest('Conflicting flags: choose one of cas, recurse');
+    await this.#deleteTree(key, asked);
+    return true;
+  }
+
+  /** Deletes the keys that exist after a read barrier, in as many commands as they need. */
+  async #deleteTree(prefix: string, asked: Asked): Promise<void> {
+    const { access, clock, keys, replica } = this.#options;
+    const { caller, namespace } = asked;
+    await retried(() => replica.readBarrier(), clock);
+    access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
+    const scope = configScope(namespace);
+    const query: SnapshotQuery<{ readonly id: string }> = {
+      scope,
+      read: (table, afterId) => recordsWith(table, scope, prefix, afterId),
+      matches: (id) => isBelow(prefix, id),
+      rowOf: ({ id }) => ({ id }),
+    };
+    const steps: KeyStep[] = [];
+    let bytes = 0;
+    for (const { id: key } of await this.#snapshot(query, asked)) {
+      steps.push({ kind: 'delete', key });
+      bytes += movedBytes(replica.state.table(configTableName), namespace, { kind: 'delete', key });
+      if (steps.length < stepBounds.stepsMax && bytes < deletedBytesMax) continue;
+      await keys.make({ namespace, steps: steps.splice(0) }, caller);
+      bytes = 0;
+    }
+    if (steps.length > 0) await keys.make({ namespace, steps }, caller);
+  }
+}
+
+function isBelow(prefix: string, key: string): boolean {
+  return key.startsWith(prefix) && !ownKeys.test(key);
+}
+
+function checkName(key: string, isPrefix: boolean): void {
+  if (isPrefix) checkKeyPrefix('key', key);
+  else checkKey('key', key);
+}
+
+/** Names up to the next separator, each once. */
+function foldersOf(records: Iterable<TableRecord>, prefix: string, separator: string): LazyJson {
+  let last: string | undefined;
+  return LazyJson.array(records, ({ id }) => {
+    const end = separator === '' ? -1 : id.indexOf(separator, prefix.length);
+    const name = end < 0 ? id : id.slice(0, end + separator.length);
+    const isNew = name !== last;
+    last = name;
+    return isNew ? [name] : [];
+  });
+}

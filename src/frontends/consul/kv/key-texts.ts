@@ -1,0 +1,41 @@
+import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
+import type { StepRow } from '../../../core/state-machine/tables/key-steps.ts';
+import { revisionOf } from '../blocking.ts';
+import { BadRequest } from '../parameters.ts';
+import { sessionIdOf } from './session-paths.ts';
+import type { Waiting } from '../waiting.ts';
+
+// Keys as Consul's clients write and read them.
+
+const flagsMax = 2n ** 64n - 1n;
+/** Of a session id that no session of this cluster has. */
+export const unknownLease = Number.MAX_SAFE_INTEGER;
+export const noHold = { leaseId: 0, lockIndex: 0 } as const;
+
+/** @param digits '': none. */
+export function flagsOf(digits: string): Uint64 {
+  const flags = /^\d{0,20}$/.test(digits) ? BigInt(digits) : -1n;
+  if (flags < 0n || flags > flagsMax) throw new BadRequest('Invalid flags');
+  return flags > BigInt(Number.MAX_SAFE_INTEGER) ? flags : Number(flags);
+}
+
+/** What a condition names; 0: the key must not be there. */
+export function revisionAt(index: string): number {
+  if (!/^\d{1,16}$/.test(index) || !Number.isSafeInteger(Number(index))) {
+    throw new BadRequest('Invalid cas value: use the ModifyIndex of the key, or 0 if it must not exist');
+  }
+  return Number(index) === 0 ? 0 : revisionOf(Number(index));
+}
+
+export function shownKey(key: Omit<StepRow, 'step'>, waiting: Pick<Waiting, 'at'>): object {
+  const { createRevision, flags, leaseId, lockIndex, modifyRevision, value } = key;
+  return {
+    LockIndex: lockIndex,
+    Key: key.key,
+    Flags: flags,
+    Value: value.length === 0 ? null : Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64'),
+    ...(leaseId === 0 ? {} : { Session: sessionIdOf(leaseId) }),
+    CreateIndex: waiting.at(createRevision),
+    ModifyIndex: waiting.at(modifyRevision),
+  };
+}

@@ -1,0 +1,206 @@
+import { needFeature } from '../../../registry/api/caught-up.ts';
+import type { FollowedReplica } from '../../../registry/api/change-or-time.ts';
+import type { KeysApi } from '../../../registry/api/config/keys-api.ts';
+import { configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import {
+  type KeySession,
+  keySessionIn,
+  keySessionsIn,
+  keySessionsScope,
+  type OpenedKeySession,
+} from '../../../core/state-machine/tables/key-sessions.ts';
+import { type Answer, type Area, type Asked, Failed, need } from '../asked.ts';
+import { bodyOf, Fields } from '../body.ts';
+import { parseJson } from '../json-text.ts';
+import type { KeyChanges } from './key-changes.ts';
+import { LazyJson } from '../responses/lazy-json.ts';
+import type { Members } from '../members.ts';
+import { BadRequest, durationMs } from '../parameters.ts';
+import type { RegistrationWriter } from '../registrations/registration-writer.ts';
+import type { Waiting } from '../waiting.ts';
+
+export interface SessionsOptions {
+  readonly keys: KeysApi;
+  readonly changes: KeyChanges;
+  readonly members: Pick<Members, 'withId'>;
+  readonly writer: Pick<RegistrationWriter, 'caughtUp' | 'registered'>;
+  readonly replica: FollowedReplica & { readonly memberId: string };
+}
+
+const bounds = {
+  bodyBytesMax: 64 * 1024,
+  /** Of what a session says besides. */
+  aboutLengthMax: 8 * 1024,
+  ttlMsMin: 10_000,
+  ttlMsMax: 86_400_000,
+  lockDelayMsMax: 60_000,
+} as const;
+const lockDelayMsDefault = 15_000;
+const nanosecondsPerMs = 1_000_000;
+/** A number below 1,000 means seconds, not nanoseconds. */
+const secondsMsMax = 1_000 / nanosecondsPerMs;
+const secondsFactor = 1_000 * nanosecondsPerMs;
+/** In the place of a version: nobody else makes such ids. */
+const sessionId = /^([0-9a-f]{8})-([0-9a-f]{4})-8([0-9a-f]{3})-8000-000000000000$/;
+
+/** What only clients need of a session. */
+interface About {
+  readonly name: string;
+  readonly node: string;
+  readonly ttl: string;
+  readonly nodeChecks: readonly string[];
+  readonly serviceChecks: readonly { readonly ID: string; readonly Namespace: string }[];
+}
+
+interface ShownSession {
+  readonly ID: string;
+  readonly Node: string;
+}
+
+/** Sessions that hold keys: `session/`. */
+export class SessionPaths implements Area {
+  readonly #options: SessionsOptions;
+  readonly #waiting: Waiting;
+
+  constructor(options: SessionsOptions, waiting: Waiting) {
+    this.#options = options;
+    this.#waiting = waiting;
+  }
+
+  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+    const [, call = '', id = ''] = /^([^/]*)\/?(.*)$/s.exec(path) ?? [];
+    if (call === 'info' || call === 'list' || call === 'node') return this.#read(asked, call, id);
+    if (call !== 'create' && call !== 'renew' && call !== 'destroy') return undefined;
+    need('PUT', asked);
+    if (call === 'create') return { body: { ID: await this.#open(asked) } };
+    if (id === '') throw new BadRequest('Missing session');
+    const { keys } = this.#options;
+    const leaseId = leaseOf(id);
+    if (call === 'destroy') {
+      if (leaseId !== undefined) await keys.endSession(leaseId, asked.caller);
+      return { body: true };
+    }
+    const session = leaseId === undefined ? undefined : await keys.renewSession(leaseId, asked.caller);
+    return session === undefined ? { status: 404, body: '' } : { body: [this.#shown(session)] };
+  }
+
+  async #read(asked: Asked, call: 'info' | 'list' | 'node', name: string): Promise<Answer> {
+    need('GET', asked);
+    const { changes, keys, replica } = this.#options;
+    const { caller, namespace } = asked;
+    const authorize = (): void => keys.authorizeSessionList(caller);
+    const index = await this.#waiting.until(asked, { authorize, ...changes.subject(keySessionsScope, () => true) });
+    const found =
+      call === 'info' ? [keySessionIn(replica.state.table(configTableName), leaseOf(name) ?? 0)] : this.#all();
+    const body = LazyJson.array(found, (session) => {
+      if (session?.namespace !== namespace || !keys.isSessionVisible(session, caller)) return [];
+      return [this.#shown(session)].filter(({ Node }) => call !== 'node' || Node === name);
+    });
+    return { index, body };
+  }
+
+  /** Looks up each session separately, since the table may change while the response is sent. */
+  *#all(): Generator<OpenedKeySession, void, undefined> {
+    for (let after = 0; ; ) {
+      const [next] = keySessionsIn(this.#options.replica.state.table(configTableName), after);
+      if (next === undefined) return;
+      yield next;
+      after = next.leaseId;
+    }
+  }
+
+  async #open({ caller, namespace, request, signal }: Asked): Promise<string> {
+    const { replica } = this.#options;
+    await needFeature(replica, 'session', 'key-sessions');
+    const body = await bodyOf(request, bounds.bodyBytesMax);
+    const fields = new Fields(body.length === 0 ? {} : (parseJson(body) ?? {}), '');
+    const behavior = fields.text('Behavior');
+    if (!['', 'release', 'delete'].includes(behavior)) {
+      throw new BadRequest(`Invalid Behavior "${behavior}": choose release or delete`);
+    }
+    const checks = ['NodeChecks', 'Checks'].find((name) => fields.isGiven(name));
+    const about: About = {
+      name: fields.text('Name'),
+      node: fields.text('Node') || replica.memberId,
+      ttl: fields.text('TTL'),
+      nodeChecks: checks === undefined ? ['serfHealth'] : fields.texts(checks),
+      serviceChecks: fields.parts('ServiceChecks').map((each) => ({ ID: each.text('ID'), Namespace: '' })),
+    };
+    await this.#checkThere(about, namespace, signal);
+    const text = JSON.stringify(about);
+    if (text.length > bounds.aboutLengthMax) {
+      throw new BadRequest(`Name, Node and checks are longer than ${bounds.aboutLengthMax} characters; shorten them`);
+    }
+    const session: Omit<KeySession, 'leaseId'> = {
+      namespace,
+      ttlMs: ttlMsOf(about.ttl),
+      lockDelayMs: lockDelayMsOf(fields),
+      deletesKeys: behavior === 'delete',
+      about: text,
+    };
+    return sessionIdOf(await this.#options.keys.openSession(session, caller));
+  }
+
+  /** What a session names must be there. */
+  async #checkThere({ node, nodeChecks, serviceChecks }: About, namespace: string, signal: AbortSignal): Promise<void> {
+    const { members, writer } = this.#options;
+    const { registered } = writer;
+    const isMember = members.withId(node) !== undefined;
+    const named = [...nodeChecks.filter((id) => id !== 'serfHealth'), ...serviceChecks.map(({ ID }) => ID)];
+    if (isMember && named.length === 0) return;
+    await writer.caughtUp(signal);
+    if (!isMember && registered.onNode(namespace, node).length === 0) {
+      throw new Failed(`Missing node ${JSON.stringify(node)}: register it first`);
+    }
+    const missing = named.find((id) => registered.withCheck(namespace, id).length === 0);
+    if (missing !== undefined) throw new Failed(`Missing check ${JSON.stringify(missing)}: register it first`);
+  }
+
+  #shown({ about, createRevision, deletesKeys, leaseId, lockDelayMs }: OpenedKeySession): ShownSession {
+    const { name, node, nodeChecks, serviceChecks, ttl } = JSON.parse(about) as About;
+    const index = this.#waiting.at(createRevision);
+    const shown = {
+      ID: sessionIdOf(leaseId),
+      Name: name,
+      Node: node,
+      LockDelay: lockDelayMs * nanosecondsPerMs,
+      Behavior: deletesKeys ? 'delete' : 'release',
+      TTL: ttl,
+      NodeChecks: nodeChecks,
+      ServiceChecks: serviceChecks.length === 0 ? null : serviceChecks,
+      CreateIndex: index,
+      ModifyIndex: index,
+    };
+    return shown;
+  }
+}
+
+/** The id of a session says which lease it has. @param leaseId 0: there is none. */
+export function sessionIdOf(leaseId: number): string {
+  if (leaseId === 0) return '';
+  const digits = leaseId.toString(16).padStart(15, '0');
+  return `${digits.slice(0, 8)}-${digits.slice(8, 12)}-8${digits.slice(12)}-8000-000000000000`;
+}
+
+/** Undefined: no session of this cluster has such an id. */
+export function leaseOf(id: string): number | undefined {
+  const [, ...digits] = sessionId.exec(id) ?? [];
+  const leaseId = Number.parseInt(digits.join(''), 16);
+  return leaseId > 0 && Number.isSafeInteger(leaseId) ? leaseId : undefined;
+}
+
+/** 0: until the session is destroyed. */
+function ttlMsOf(ttl: string): number {
+  const ms = ttl === '' ? 0 : durationMs(ttl);
+  const { ttlMsMax, ttlMsMin } = bounds;
+  if (ms === 0) return 0;
+  if (ms === undefined || ms < ttlMsMin || ms > ttlMsMax) {
+    throw new BadRequest(`Invalid TTL "${ttl}": must be between 10s and 24h, such as 15s`);
+  }
+  return Math.ceil(ms);
+}
+
+function lockDelayMsOf(fields: Fields): number {
+  const ms = fields.durationMs('LockDelay') ?? lockDelayMsDefault;
+  return Math.min(Math.ceil(ms < secondsMsMax ? ms * secondsFactor : ms), bounds.lockDelayMsMax);
+}

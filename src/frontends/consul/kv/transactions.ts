@@ -1,0 +1,137 @@
+import { type KeysApi, returnsValues, type StepsAnswer } from '../../../registry/api/config/keys-api.ts';
+import { type KeyStep, stepBounds, type StepFailure } from '../../../core/state-machine/tables/key-steps.ts';
+import { type Answer, type Area, type Asked, need, unsupported } from '../asked.ts';
+import { bodyOf, Fields, TooLarge } from '../body.ts';
+import { parseJson } from '../json-text.ts';
+import { flagsOf, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { LazyJson } from '../responses/lazy-json.ts';
+import { BadRequest } from '../parameters.ts';
+import { leaseOf, sessionIdOf } from './session-paths.ts';
+import type { Waiting } from '../waiting.ts';
+
+/** Values in base64 need a third more than they have. */
+const bodyBytesMax = 2 * 1024 * 1024;
+const otherKinds = ['Node', 'Service', 'Check'] as const;
+
+interface KeyFields {
+  readonly key: string;
+  readonly value: Uint8Array;
+  readonly flags: string;
+  readonly index: string;
+  readonly session: string;
+}
+
+/** What each verb does. */
+const verbs: Readonly<Record<string, (fields: KeyFields) => KeyStep>> = {
+  set: (fields) => ({ kind: 'set', ...writtenIn(fields) }),
+  cas: (fields) => ({ kind: 'set-at', ...writtenIn(fields), revision: revisionAt(fields.index) }),
+  lock: (fields) => ({ kind: 'lock', ...writtenIn(fields), leaseId: leaseIn(fields) }),
+  unlock: (fields) => ({ kind: 'unlock', ...writtenIn(fields), leaseId: leaseIn(fields) }),
+  get: ({ key }) => ({ kind: 'get', key }),
+  'get-or-empty': ({ key }) => ({ kind: 'get-if-there', key }),
+  'get-tree': ({ key }) => ({ kind: 'get-all', prefix: key }),
+  'check-index': ({ index, key }) => ({ kind: 'check-at', key, revision: revisionAt(index) }),
+  'check-session': (fields) => ({ kind: 'check-lock', key: fields.key, leaseId: leaseIn(fields) }),
+  'check-not-exists': ({ key }) => ({ kind: 'check-absent', key }),
+  delete: ({ key }) => ({ kind: 'delete', key }),
+  'delete-tree': ({ key }) => ({ kind: 'delete-all', prefix: key }),
+  'delete-cas': ({ index, key }) => ({ kind: 'delete-at', key, revision: revisionAt(index) }),
+};
+
+/** Several operations on keys, of which all are made or none: `txn`. */
+export class Transactions implements Area {
+  readonly #options: { readonly keys: KeysApi };
+  readonly #waiting: Waiting;
+
+  constructor(options: { readonly keys: KeysApi }, waiting: Waiting) {
+    this.#options = options;
+    this.#waiting = waiting;
+  }
+
+  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+    if (path !== '') return undefined;
+    need('PUT', asked);
+    const { caller, namespace, request } = asked;
+    const operations = parseJson(await bodyOf(request, bodyBytesMax));
+    if (!Array.isArray(operations))
+      throw new BadRequest('Request decode failed: the body must be a list of operations');
+    const { stepsMax } = stepBounds;
+    if (operations.length > stepsMax) {
+      throw new TooLarge(`The transaction has ${operations.length} operations, at most ${stepsMax} are allowed`);
+    }
+    const steps = operations.map(stepOf);
+    // Afterwards it would be too late to reject a transaction that writes.
+    if (returnsValues(steps)) await asked.work.reserve(stepBounds.readBytesMax);
+    const answer = await this.#options.keys.make({ namespace, steps }, caller);
+    if (answer.failures.length === 0) {
+      const body = LazyJson.object([{ Results: this.#results(steps, answer), Errors: null }], Object.entries);
+      return { body, isWide: true };
+    }
+    const errors = answer.failures.map((each) => {
+      return { OpIndex: each.step, What: this.#textOf(each, steps[each.step]) };
+    });
+    return { status: 409, body: { Results: null, Errors: errors } };
+  }
+
+  #results(steps: readonly KeyStep[], { revision, rows }: StepsAnswer): LazyJson {
+    return LazyJson.array(steps.entries(), ([i, step]) => {
+      const found = rows.filter((row) => row.step === i);
+      if (found.length === 0 && step.kind === 'get-if-there') return [{ KV: emptyKey(step.key) }];
+      return found.map(({ createRevision, modifyRevision, ...row }) => {
+        const revisions = { createRevision: createRevision || revision, modifyRevision: modifyRevision || revision };
+        return { KV: shownKey({ ...row, ...revisions }, this.#waiting) };
+      });
+    });
+  }
+
+  #textOf({ found, problem }: StepFailure, step: KeyStep | undefined): string {
+    if (step !== undefined && 'value' in step && 'leaseId' in step && step.leaseId === 0) return 'missing session';
+    const name = step === undefined ? '' : 'key' in step ? step.key : step.prefix;
+    const texts: Readonly<Record<StepFailure['problem'], () => string>> = {
+      absent: () => `"${name}" doesn't exist`,
+      there: () => `"${name}" exists already`,
+      changed: () => `"${name}" has the index ${found === 0 ? 0 : this.#waiting.at(found)}, not the given one`,
+      locked: () => (found === 0 ? `no session holds "${name}"` : `session ${sessionIdOf(found)} holds "${name}"`),
+      'not-given-yet': () => `"${name}" is not given yet: the session that held it has ended a moment ago`,
+      'no-session': () => 'invalid session',
+      'too-much': () => `more keys or bytes begin with "${name}" than one transaction may read or delete`,
+    };
+    return texts[problem]();
+  }
+}
+
+function stepOf(operation: unknown, i: number): KeyStep {
+  const kinds = new Fields(operation, `[${i}]`);
+  // Operations on nodes, services and checks belong here.
+  const other = otherKinds.find((kind) => kinds.part(kind) !== undefined);
+  if (other !== undefined) throw unsupported(`operations of the kind ${other} in a transaction`);
+  const fields = kinds.part('KV');
+  const verb = fields?.text('Verb') ?? '';
+  const make = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
+  if (fields === undefined || make === undefined) throw new BadRequest(`Operation ${i} has no known verb: "${verb}"`);
+  const text = fields.text('Value');
+  const value = Buffer.from(text, 'base64');
+  // Node leaves out what is no base64, and another value would be stored.
+  if (value.toString('base64') !== text) throw new BadRequest(`Value of operation ${i} is no base64`);
+  return make({
+    key: fields.text('Key'),
+    value,
+    flags: fields.digits('Flags'),
+    session: fields.text('Session'),
+    index: fields.digits('Index'),
+  });
+}
+
+function writtenIn({ flags, key, value }: KeyFields) {
+  return { key, value, flags: flagsOf(flags) };
+}
+
+/** 0: none. */
+function leaseIn({ session }: KeyFields): number {
+  return session === '' ? 0 : (leaseOf(session) ?? unknownLease);
+}
+
+/** As Consul shows a key that is not there. */
+function emptyKey(key: string): object {
+  return { LockIndex: 0, Key: key, Flags: 0, Value: null, CreateIndex: 0, ModifyIndex: 0 };
+}

@@ -1,0 +1,72 @@
+import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import type { Access } from '../../../registry/auth/access.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+import type { DefinedCheck } from './check-definition.ts';
+import type { RegistrationDraft } from './registration-draft.ts';
+import { entryOf, worstOf } from '../shapes.ts';
+import type { Status, WrittenCheck } from './written.ts';
+
+// An alias check has the status of another service on its node, the target. It gets nothing else from the target,
+// whose checks may contain credentials.
+
+/** Rejects a new alias check whose target the caller may not read, and records the caller as its owner. */
+export function authorizedCheck(draft: RegistrationDraft, node: string, check: DefinedCheck): DefinedCheck {
+  const { alias } = check.written;
+  if (alias === undefined) return check;
+  const { access, caller, state } = draft.options;
+  const targets = draft.withId(node, alias).map(({ name }) => name);
+  if (targets.length > 0 && !targets.some((name) => mayFollow(access, caller.actor, name))) {
+    access.check('Discover', caller, () => targets.map(serviceTarget));
+  }
+  // The target may register later, and permissions may change.
+  const isRecorded = access.enforcement === 'on' && levelAllows(state.featureLevel, 'atomic-consul-writes');
+  return isRecorded ? { ...check, written: { ...check.written, aliasOwner: caller.actor } } : check;
+}
+
+/** Updates the alias checks that the draft affects, as far as the caller may. `AliasUpdater` does the rest. */
+export function updateAffectedAliases(draft: RegistrationDraft): void {
+  const { namespace, registered } = draft.options;
+  for (const changed of draft.changed()) {
+    const own = changed.aliases.length > 0 ? [changed] : [];
+    for (const { name } of [...own, ...registered.withAliasOf(namespace, changed.node, changed.id)]) {
+      if (!draft.isFull && draft.mayChange(name)) updateAliases(draft, name);
+    }
+  }
+}
+
+/** Gives each alias check of an instance the current status of its target. */
+export function updateAliases(draft: RegistrationDraft, name: InstanceName): void {
+  const current = draft.get(name)?.written;
+  if (current === undefined) return;
+  const statuses = current.checks.map((check) =>
+    check.alias === undefined ? undefined : targetStatus(draft, current.node.name, check),
+  );
+  // An edit also recomputes the status of the instance, which an operator may have set.
+  if (current.checks.every(({ status }, i) => status === (statuses[i] ?? status))) return;
+  draft.edit(name, ({ checks, written }) => ({
+    written,
+    checks: checks.map((check, i) => {
+      const status = statuses[i];
+      return status === undefined ? check : { native: undefined, written: { ...check.written, status } };
+    }),
+  }));
+}
+
+function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: WrittenCheck): Status {
+  const { access } = draft.options;
+  const owner = access.enforcement === 'on' ? aliasOwner : undefined;
+  const readable = draft
+    .withId(node, alias)
+    .filter(({ name }) => owner === undefined || mayFollow(access, owner, name));
+  // Another team may use the same id on this node.
+  const own = readable.filter(({ name }) => owner !== undefined && access.may(owner, 'register', serviceTarget(name)));
+  const targets = (own.length > 0 ? own : readable).flatMap(({ name }) => draft.get(name) ?? []);
+  if (targets.length === 0) return 'critical';
+  return worstOf(targets.flatMap((each) => entryOf(each, false, { datacenter: '', at: () => 0 }, each.written).Checks));
+}
+
+/** An identity that may register a service decides its status anyway. */
+function mayFollow(access: Access, actor: string, name: InstanceName): boolean {
+  return access.may(actor, 'read', serviceTarget(name)) || access.may(actor, 'register', serviceTarget(name));
+}

@@ -1,0 +1,127 @@
+import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { printedName } from '../../../registry/api/refusal.ts';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+import { type Answer, type Asked, checkDatacenter, need } from '../asked.ts';
+import { type Fields, fieldsOf } from '../body.ts';
+import type { Members } from '../members.ts';
+import { BadRequest } from '../parameters.ts';
+import type { Registered } from './registered.ts';
+import type { RegistrationDraft } from './registration-draft.ts';
+import { putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
+import type { RegistrationWriter } from './registration-writer.ts';
+import type { WrittenNode } from './written.ts';
+
+const bodyBytesMax = 512 * 1024;
+
+/** `catalog/register` and `catalog/deregister`. */
+export class CatalogWrites {
+  readonly #members: Members;
+  readonly #writer: RegistrationWriter;
+
+  constructor(members: Members, writer: RegistrationWriter) {
+    this.#members = members;
+    this.#writer = writer;
+  }
+
+  async register(asked: Asked): Promise<Answer> {
+    const fields = await requestFields(asked);
+    const { namespace } = asked;
+    const checks = checksByService(fields);
+    const service = fields.part('Service');
+    await this.#writer.write(asked, (draft) => {
+      const own = this.#nodeIn(fields, namespace);
+      const node = { name: own.name, address: own.address };
+      if (service !== undefined) {
+        putService(draft, { fields: service, namespace, node, isOfAgent: false, replacesChecks: false });
+      }
+      const needsRecord = checks.has('') && this.#writer.registered.recordOf(namespace, node.name) === undefined;
+      if (!fields.flag('SkipNodeUpdate') || needsRecord) putNode(draft, own);
+      for (const [id, definitions] of checks) {
+        const [found] = onNode(draft, node.name, id);
+        if (found === undefined) throw new BadRequest(`Invalid check: no service ${id} on the node`);
+        putChecks(draft, found.name, definitions);
+      }
+    });
+    return { body: true };
+  }
+
+  async deregister(asked: Asked): Promise<Answer> {
+    const fields = await requestFields(asked);
+    const [node, serviceId, checkId] = [fields.text('Node'), fields.text('ServiceID'), fields.text('CheckID')];
+    if (serviceId !== '') {
+      await this.#writer.write(asked, (draft) => {
+        for (const { name } of onNode(draft, node, serviceId)) draft.remove(name);
+      });
+    } else if (checkId !== '') {
+      await this.#writer.write(asked, (draft) => {
+        const all = this.#writer.registered.withCheck(asked.namespace, checkId).filter((each) => each.node === node);
+        for (const { name } of draft.preferChangeable(all)) removeCheck(draft, name, checkId);
+      });
+    } else {
+      await this.#deregisterNode(asked, node);
+    }
+    return { body: true };
+  }
+
+  /** A large node takes several commands. An instance that registers again meanwhile is not removed twice. */
+  async #deregisterNode(asked: Asked, node: string): Promise<void> {
+    const removed = new Set<string>();
+    for (let hasMore = true; hasMore; ) {
+      let batch: readonly InstanceName[] = [];
+      await this.#writer.write(asked, (draft) => {
+        const all = this.#writer.registered.onNode(asked.namespace, node).map(({ name }) => name);
+        const left = all.filter((name) => !removed.has(printedName(name)));
+        draft.options.access.check('Deregister', asked.caller, () => left.map(serviceTarget));
+        for (const name of left) if (!draft.isFull) draft.remove(name);
+        batch = draft.changed().map(({ name }) => name);
+        hasMore = batch.length < left.length;
+      });
+      for (const name of batch) removed.add(printedName(name));
+    }
+  }
+
+  /** With `SkipNodeUpdate`, a request may name nothing but the node. */
+  #nodeIn(fields: Fields, namespace: string): WrittenNode {
+    const name = fields.text('Node');
+    const address = fields.text('Address');
+    if (fields.flag('SkipNodeUpdate')) {
+      const known = this.#members.withId(name)?.Address ?? this.#writer.registered.recordOf(namespace, name)?.address;
+      const own = known || address || (fields.part('Service')?.text('Address') ?? '');
+      if (own !== '') return { name, address: own };
+    }
+    if (address === '') throw new BadRequest('Must provide address');
+    const [id, meta, tagged] = [fields.text('ID'), fields.pairs('NodeMeta'), fields.pairs('TaggedAddresses')];
+    return {
+      name,
+      address,
+      ...(id === '' ? {} : { id }),
+      ...(Object.keys(meta).length === 0 ? {} : { meta }),
+      ...(Object.keys(tagged).length === 0 ? {} : { tagged }),
+    };
+  }
+}
+
+async function requestFields(asked: Asked): Promise<Fields> {
+  need('PUT', asked);
+  const fields = await fieldsOf(asked.request, bodyBytesMax);
+  checkDatacenter(fields.text('Datacenter'), asked.datacenter);
+  if (fields.text('Node') === '') throw new BadRequest('Must provide node');
+  return fields;
+}
+
+/** By `ServiceID`, which is empty for the checks of the node. */
+function checksByService(fields: Fields): ReadonlyMap<string, readonly Fields[]> {
+  const groups = new Map<string, Fields[]>();
+  for (const check of [fields.part('Check') ?? [], fields.parts('Checks')].flat()) {
+    const group = groups.get(check.text('ServiceID')) ?? [];
+    group.push(check);
+    groups.set(check.text('ServiceID'), group);
+  }
+  return groups;
+}
+
+/** @param serviceId Empty for the record of the node. */
+function onNode(draft: RegistrationDraft, node: string, serviceId: string): readonly Registered[] {
+  const found = draft.withId(node, serviceId || node);
+  return draft.preferChangeable(found.filter(({ record }) => (record === undefined) === (serviceId !== '')));
+}

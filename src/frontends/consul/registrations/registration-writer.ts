@@ -1,0 +1,117 @@
+import { type CommandSubject, serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { needFeature } from '../../../registry/api/caught-up.ts';
+import { printedName } from '../../../registry/api/refusal.ts';
+import { conflicts, retried, type RetriedWrites } from '../../../registry/api/retried-writes.ts';
+import type { Caller } from '../../../registry/api/types.ts';
+import type { Access } from '../../../registry/auth/access.ts';
+import { checkCredential } from '../../../registry/auth/current-credential.ts';
+import { must } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RollcallError } from '../../../base/errors.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { Registry } from '../../../core/state-machine/interfaces.ts';
+import type { CommandBody, InstanceChange } from '../../../core/state-machine/types.ts';
+import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import { updateAffectedAliases } from './aliases.ts';
+import { Unknown } from '../asked.ts';
+import { type RegisteredInstances, registeredIn } from './registered.ts';
+import { RegistrationDraft } from './registration-draft.ts';
+
+export interface RegistrationWriterOptions {
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly replica: Replica;
+  readonly writes: RetriedWrites;
+}
+
+export interface WriteContext {
+  readonly caller: Caller;
+  readonly namespace: string;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Turns edits of registrations into one conditional command. The edits are computed after a read barrier, and again
+ * if `apply` finds that an instance they depend on has changed.
+ */
+export class RegistrationWriter {
+  readonly registered: RegisteredInstances;
+  readonly #options: RegistrationWriterOptions;
+
+  constructor(options: RegistrationWriterOptions) {
+    this.#options = options;
+    this.registered = registeredIn(options.replica, options.clock);
+  }
+
+  /** Resolves once `registered` has every registration that was acknowledged before the call. */
+  async caughtUp(signal: AbortSignal): Promise<void> {
+    const { clock, replica } = this.#options;
+    await retried(() => replica.readBarrier(), clock);
+    await this.registered.whole(signal);
+  }
+
+  /** @param edit May run several times. If it throws, nothing is written. */
+  async write({ caller, namespace, signal }: WriteContext, edit: (draft: RegistrationDraft) => void): Promise<void> {
+    const { access, clock, replica } = this.#options;
+    await needFeature(replica, 'service', 'several-checks');
+    const committed = new Set<string>();
+    const attempt = async (): Promise<void> => {
+      await this.caughtUp(signal);
+      checkCredential(access, caller);
+      const { state } = replica;
+      const draft = new RegistrationDraft({ access, caller, namespace, registered: this.registered, state });
+      edit(draft);
+      updateAffectedAliases(draft);
+      const items = draft.items().filter(({ name }) => !committed.has(printedName(name)));
+      for (const [body, changes] of commandsFor(items, state)) {
+        await this.#execute(body, changes, caller);
+        for (const { name } of changes) committed.add(printedName(name));
+      }
+    };
+    await retried(attempt, clock, conflicts).catch((error: unknown) => {
+      // Below feature level 9, a second attempt misses the instance that the first one has removed.
+      if (!(error instanceof Unknown && committed.size > 0)) throw error;
+    });
+  }
+
+  async #execute(body: CommandBody, changes: readonly InstanceChange[], caller: Caller): Promise<void> {
+    const { replica, writes } = this.#options;
+    const { revision } = await writes.execute({ body, caller, subject: subjectOf(changes) });
+    // Reads below `agent/` take no barrier, and should show the caller's own write.
+    await replica.waitForRevision(revision).catch((error: unknown) => {
+      if (!(error instanceof RollcallError)) throw error;
+    });
+  }
+}
+
+function commandsFor(
+  items: readonly InstanceChange[],
+  state: Registry,
+): readonly (readonly [body: CommandBody, changes: readonly InstanceChange[]])[] {
+  const changes = items.filter(({ kind }) => kind !== 'verify');
+  if (changes.length === 0) return [];
+  if (levelAllows(state.featureLevel, 'atomic-consul-writes')) return [[{ kind: 'change-instances', items }, changes]];
+  return changes.map((change) => [commandBelowLevel9(change, state), [change]]);
+}
+
+function commandBelowLevel9(change: InstanceChange, state: Registry): CommandBody {
+  const { ifRevision, name } = change;
+  const view = state.view(name.namespace, name.service, name.id);
+  const meta = view && metaOf(view);
+  const incarnation = meta?.incarnation ?? 0;
+  if (change.kind !== 'put') return { kind: 'deregister', name, incarnation };
+  const { spec } = change;
+  if (meta?.leaseId === 0) return { kind: 'update-at', name, spec, incarnation, modifyRevision: ifRevision };
+  const lifetime = { kind: 'persistent' } as const;
+  return { kind: 'register', name, spec, lifetime, ifAbsent: meta === undefined, ifIncarnation: incarnation };
+}
+
+function subjectOf(changes: readonly InstanceChange[]): CommandSubject {
+  const { ifRevision, kind, name } = must(changes[0], 'a change');
+  return {
+    method: kind === 'remove' ? 'Deregister' : ifRevision === 0 ? 'Register' : 'Update',
+    services: () => changes.map((change) => serviceTarget(change.name)),
+    target: changes.length === 1 ? printedName(name) : `${printedName(name)} and ${changes.length - 1} more`,
+  };
+}

@@ -1,0 +1,219 @@
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { placedId, nodeService } from '../../../base/instances/placed-id.ts';
+import { rollcall } from '../../../gen/rollcall.js';
+import { isInstanceName } from '../../../core/state-machine/names.ts';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+import { Fields } from '../body.ts';
+import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
+import { BadRequest } from '../parameters.ts';
+import { isShallow, nestingMax, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
+
+export type Spec = rollcall.v1.InstanceSpec.$Properties;
+
+const { CheckKind, InstanceStatus } = rollcall.v1;
+/** What a service weighs that Consul gives the weight 1. */
+const weightOfOne = 100;
+
+export interface Definition {
+  readonly fields: Fields;
+  readonly namespace: string;
+  readonly node: WrittenNode;
+  /** Through an agent; otherwise through the catalog, where clients say themselves how an instance is. */
+  readonly isOfAgent: boolean;
+  /** Checks that the definition does not name are to go. */
+  readonly replacesChecks: boolean;
+  /** Why the node is in maintenance. Undefined: it is not. */
+  readonly nodeMaintenance?: string | undefined;
+}
+
+/** What is there. */
+export interface FormerRegistration {
+  readonly spec: Spec;
+  readonly written: Written;
+}
+
+/**
+ * The instance for a service that a client defines. What its owner has said of its checks stays: programs register
+ * again while they run.
+ *
+ * @param former Undefined: it is new.
+ * @param authorize Applied to each check of the definition.
+ * @throws BadRequest
+ */
+export function specOf(
+  { fields, isOfAgent, namespace, node, nodeMaintenance, replacesChecks }: Definition,
+  former: FormerRegistration | undefined,
+  authorize: (check: DefinedCheck) => DefinedCheck = (check) => check,
+): Spec {
+  const name = fields.text('Name') || fields.text('Service');
+  if (name === '') throw new BadRequest('Missing service name');
+  const id = fields.text('ID') || name;
+  const isNode = name === nodeService;
+  const given = fields.text('Address');
+  const ports = portsIn(fields);
+  const port = fields.whole('Port') || (ports[0]?.port ?? 0);
+  const service: CheckedService = { id, name, address: given || node.address, port };
+  const checks = isOfAgent ? checksOf(fields, service).map(authorize) : [];
+  const tags = fields.texts('Tags');
+  const ownTags = [...new Set(tags)].filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiBounds.tagBytesMax);
+  const weights = fields.part('Weights');
+  const warningWeight = weights?.whole('Warning') ?? 1;
+  const tagged = taggedOf(fields);
+  const written = {
+    id,
+    node,
+    ...(isNode ? { isNode: true as const } : {}),
+    ...(isOfAgent ? { agent: true as const } : {}),
+    ...(name === name.toLowerCase() ? {} : { name }),
+    ...(ownTags.length === tags.length ? {} : { tags }),
+    ...(given === '' ? { isAtNode: true as const } : {}),
+    ...(tagged === undefined ? {} : { tagged }),
+    ...(warningWeight === 1 ? {} : { warningWeight }),
+    ...(fields.flag('EnableTagOverride') ? { override: true as const } : {}),
+    ...(fields.has('Kind') ? { kind: fields.text('Kind') } : {}),
+    ...(fields.has('SocketPath') ? { socketPath: fields.text('SocketPath') } : {}),
+    ...othersIn(fields),
+    maintenance: former?.written.maintenance,
+    nodeMaintenance: isNode ? former?.written.nodeMaintenance : nodeMaintenance,
+  };
+  const spec = {
+    namespace,
+    service: name.toLowerCase(),
+    // An id of Consul is unique on one machine only.
+    id: placedId(id, isOfAgent ? service.address : node.name),
+    endpoints: [
+      { name: ports[0]?.name ?? 'main', protocol: protocolOf(fields, checks), address: service.address, port },
+      ...ports.slice(1).map((each) => ({ ...each, protocol: 'tcp', address: service.address })),
+    ],
+    tags: ownTags,
+    metadata: { ...fields.pairs('Meta') },
+    ...(former?.spec.status === undefined ? {} : { status: former.spec.status }),
+    ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiBounds.weightMax) }),
+  };
+  return withChecks({ spec, written }, continued(checks, former, replacesChecks));
+}
+
+/** Undefined if no instance can have such a name. */
+export function nodeRecordName(namespace: string, node: string): InstanceName | undefined {
+  const name = { namespace, service: nodeService, id: placedId(node, node) };
+  return isInstanceName(name) ? name : undefined;
+}
+
+/** An instance that a client of Consul has registered. */
+export interface Registration {
+  readonly spec: Spec;
+  readonly written: Omit<Written, 'checks'>;
+}
+
+/** The same instance with these checks, and the status that follows from what its owner says of them. */
+export function withChecks({ spec, written }: Registration, checks: readonly DefinedCheck[]): Spec {
+  // The machine of an agent would be missed if it died.
+  const fallback =
+    written.agent === true ? { kind: CheckKind.CHECK_KIND_HOST, removeAfterMs: removeAfterMsDefault } : undefined;
+  const [check = fallback, ...moreChecks] = checks.flatMap(({ native }) => native ?? []);
+  const { check: _, moreChecks: __, ...others } = spec;
+  const isCritical = checks.some((each) => each.written.status === 'critical');
+  const isOut = spec.status !== InstanceStatus.INSTANCE_STATUS_UP;
+  const isAwaited = isOut && checks.some(({ native }) => native?.awaitsPass === true);
+  const status =
+    (written.maintenance ?? written.nodeMaintenance) !== undefined
+      ? InstanceStatus.INSTANCE_STATUS_DRAINING
+      : isCritical
+        ? InstanceStatus.INSTANCE_STATUS_DOWN
+        : isAwaited
+          ? InstanceStatus.INSTANCE_STATUS_STARTING
+          : InstanceStatus.INSTANCE_STATUS_UP;
+  const whole: Written = { ...written, checks: checks.map((each) => each.written) };
+  return {
+    ...others,
+    status,
+    ...(check === undefined ? {} : { check, moreChecks }),
+    consul: JSON.stringify(whole),
+  };
+}
+
+/** The checks of a registration, each with what the members do for it. */
+export function checksIn(spec: Spec, { checks }: Written): readonly DefinedCheck[] {
+  const natives = [spec.check ?? [], spec.moreChecks ?? []].flat();
+  return checks.map((written) => ({ written, native: isRun(written) ? natives.shift() : undefined }));
+}
+
+function checksOf(fields: Fields, service: CheckedService): readonly DefinedCheck[] {
+  const single = fields.part('Check');
+  const all = [...(single === undefined ? [] : [single]), ...fields.parts('Checks')];
+  const base = `service:${service.id}`;
+  const checks = all.map((each, i) => definedCheck(each, service, all.length === 1 ? base : `${base}:${i + 1}`));
+  const untyped = checks.find(({ written }) => written.type === '');
+  if (untyped !== undefined) throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
+  const ids = new Set(checks.map(({ written }) => written.id));
+  if (ids.size < checks.length) throw new BadRequest('Invalid check: two checks have the same CheckID');
+  return checks;
+}
+
+/** Whether the members do anything for it. */
+function isRun({ status, type }: WrittenCheck): boolean {
+  return status === undefined || type === 'ttl';
+}
+
+/** With what is known of them from before: programs register again while they run. */
+function continued(
+  checks: readonly DefinedCheck[],
+  former: FormerRegistration | undefined,
+  replacesChecks: boolean,
+): readonly DefinedCheck[] {
+  if (former === undefined) return checks;
+  const known = checksIn(former.spec, former.written);
+  const others = known.filter(({ written: { id } }) => !checks.some(({ written }) => written.id === id));
+  return [
+    ...checks.map(({ native, written }) => {
+      const before = known.find((each) => each.written.id === written.id);
+      const { output, status } = before?.written ?? {};
+      if (written.status === undefined || status === undefined) return { native, written };
+      return { native, written: { ...written, status, ...(output === undefined ? {} : { output }) } };
+    }),
+    ...(replacesChecks ? [] : others),
+  ];
+}
+
+/** Several ports with names, the one for callers first. */
+function portsIn(fields: Fields): readonly { readonly name: string; readonly port: number }[] {
+  const all = fields.parts('Ports');
+  const first = all.find((each) => each.flag('Default')) ?? all[0];
+  return [...(first === undefined ? [] : [first]), ...all.filter((each) => each !== first)].map((each) => {
+    return { name: each.text('Name').toLowerCase(), port: each.whole('Port') };
+  });
+}
+
+function othersIn(fields: Fields): Pick<Written, 'others'> {
+  const ports = fields.parts('Ports').map((each) => {
+    return { Name: each.text('Name'), Port: each.whole('Port'), Default: each.flag('Default') };
+  });
+  const given = ['Proxy', 'Connect', 'Locality'].flatMap((name): (readonly [string, unknown])[] => {
+    const value = Object.fromEntries(fields.entries(name));
+    if (!isShallow(value))
+      throw new BadRequest(`Request decode failed: ${name} is nested deeper than ${nestingMax} levels`);
+    return Object.keys(value).length === 0 ? [] : [[name, value]];
+  });
+  if (ports.length > 0) given.push(['Ports', ports]);
+  return given.length === 0 ? {} : { others: Object.fromEntries(given) };
+}
+
+/** Callers that use Rollcall's own library learn how to speak to the instance. */
+function protocolOf(fields: Fields, checks: readonly DefinedCheck[]): string {
+  const secure = fields.pairs('Meta')['secure'];
+  const http = checks.find(({ written }) => written.type === 'http')?.native;
+  if (secure === 'true' || http?.tls === true) return 'https';
+  if (secure === 'false' || http !== undefined) return 'http';
+  return checks.some(({ written }) => written.type === 'grpc') ? 'grpc' : 'tcp';
+}
+
+function taggedOf(service: Fields): Written['tagged'] {
+  const entries = service.entries('TaggedAddresses');
+  if (entries.length === 0) return undefined;
+  return Object.fromEntries(
+    entries.map(([name, value]) => {
+      const fields = new Fields(value, `TaggedAddresses.${name}`);
+      return [name, { Address: fields.text('Address'), Port: fields.whole('Port') }];
+    }),
+  );
+}

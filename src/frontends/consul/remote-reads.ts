@@ -1,0 +1,49 @@
+import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
+import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
+import { untilCalled } from '../../base/until-called.ts';
+import { matchAll } from '../../core/filter/compile-filter.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import type { Asked } from './asked.ts';
+import { indexOf } from './blocking.ts';
+import { mapped } from './responses/lazy-json.ts';
+import { entryOf, type ServiceEntry } from './shapes.ts';
+import type { Waiting } from './waiting.ts';
+
+/** The paths that take the `dc` of another cluster. */
+export const remotePaths = /^(?:health\/(?:service|checks)|catalog\/service)\/./;
+
+/** The instances of a service in the cluster `asked.datacenter`. Waits for a change if the client knows them. */
+export async function remoteEntries(
+  clusters: ClusterView,
+  waiting: Waiting,
+  asked: Asked,
+  service: string,
+): Promise<{ readonly index: number; readonly entries: Iterable<ServiceEntry | undefined> }> {
+  const { caller, datacenter: cluster, namespace, parameters } = asked;
+  const question = { namespace, service, cluster, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll };
+  const at = (revision: number): number => indexOf(revision, { restored: undefined });
+  clusters.of(question, caller);
+  await clusters.known(question);
+  if (parameters.index >= at(clusters.read(question).revision)) {
+    // The other cluster's data does not depend on a leader here.
+    await waiting.hold(asked, { authorize: () => clusters.of(question, caller), needsLeader: false }, (signal) =>
+      untilCalled<void>((listener) => clusters.followElsewhere(question, listener), signal),
+    );
+  }
+  const { revision, set } = clusters.of(question, caller);
+  const there = clusters.elsewhere(cluster, question);
+  assertKnown(there);
+  const offered = new Set(set.instances.map(({ id }) => id));
+  // Consul's clients cannot call through a gateway.
+  const views = there.gateway === '' ? (there.instances?.views ?? []) : [];
+  const entries = mapped(views, (view) => {
+    const instance = rollcall.v1.InstanceView.decode(view);
+    const isOffered = offered.has(`${cluster}/${instance.spec?.id}`);
+    // What a client of Consul wrote there is not checked here, so it is not read.
+    if (instance.spec) instance.spec.consul = '';
+    return isOffered || !parameters.flag('passing')
+      ? entryOf(instance, isOffered, { datacenter: cluster, at })
+      : undefined;
+  });
+  return { index: at(revision), entries };
+}

@@ -1,0 +1,236 @@
+import { nodeService } from '../../base/instances/placed-id.ts';
+import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
+import { checkService } from '../../base/limits/field-checks.ts';
+import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
+import type { ServiceQuestion, ServiceView } from '../../registry/api/traffic/service-view.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import type { Access } from '../../registry/auth/access.ts';
+import type { Clock } from '../../base/clock.ts';
+import { untilCalled } from '../../base/until-called.ts';
+import { matchAll } from '../../core/filter/compile-filter.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import type { Replica } from '../../core/replica/types.ts';
+import type { InstanceName } from '../../core/state-machine/types.ts';
+import { servicesIn, walkViews } from '../../core/state-machine/walk-state.ts';
+import type { Answer, Asked } from './asked.ts';
+import type { Subject } from './blocking.ts';
+import { filterFor } from './filter.ts';
+import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
+import type { Members } from './members.ts';
+import { BadRequest, type Parameters } from './parameters.ts';
+import type { RegisteredInstances } from './registrations/registered.ts';
+import { remoteEntries } from './remote-reads.ts';
+import { SharedAnswers } from './responses/shared-answers.ts';
+import { type NamedTags, ServiceTags } from './service-tags.ts';
+import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
+import type { Waiting } from './waiting.ts';
+import { type Instance, writtenIn } from './registrations/written.ts';
+
+export interface ServiceReadsOptions {
+  readonly access: Access;
+  readonly clock: Clock;
+  readonly clusters: ClusterView;
+  readonly counts: Pick<ServiceCounts, 'follow'>;
+  readonly datacenter: string;
+  readonly members: Members;
+  readonly registered: RegisteredInstances;
+  readonly replica: Replica;
+  readonly view: ServiceView;
+}
+
+const pageSize = 100;
+const checkStatuses: ReadonlySet<string> = new Set(['any', 'passing', 'warning', 'critical']);
+
+/** Services, their instances and their checks, as `catalog/` and `health/` show them. */
+export class ServiceReads {
+  readonly #options: ServiceReadsOptions;
+  readonly #waiting: Waiting;
+  readonly #site: Site;
+  readonly #tags: ServiceTags;
+  readonly #shared: SharedAnswers;
+  /** The ids of each set of callable instances. */
+  readonly #offered = new WeakMap<object, ReadonlySet<string>>();
+
+  constructor(options: ServiceReadsOptions, waiting: Waiting) {
+    this.#options = options;
+    this.#waiting = waiting;
+    const { clock, datacenter, replica } = options;
+    this.#site = { datacenter, at: (revision) => waiting.at(revision) };
+    this.#shared = new SharedAnswers(clock);
+    this.#tags = new ServiceTags(() => replica.state);
+    replica.onReplaced(() => this.#tags.clear());
+  }
+
+  /** This one first. */
+  datacenters(): string[] {
+    const { clusters } = this.#options;
+    return [clusters.name, ...clusters.reports().map(({ name }) => name)];
+  }
+
+  /** The names of all services, each with the tags of its instances. */
+  async services(asked: Asked): Promise<Answer> {
+    const { caller, namespace, parameters, work } = asked;
+    const index = await this.#waiting.until(asked, this.allServices(asked));
+    if (parameters.has('node-meta') || parameters.text('filter') !== '') {
+      return { index, body: await this.#filteredServices(asked) };
+    }
+    const all = await this.#tags.of(namespace, work);
+    const ofMembers = all.has('consul') ? [] : [['consul', { name: 'consul', tags: [] }] as const];
+    const body = LazyJson.object(chained<readonly [string, NamedTags]>(ofMembers, all), ([service, { name, tags }]) => {
+      if (service !== nodeService && this.#options.access.sees(caller, `${namespace}/${service}`))
+        return [[name, tags]];
+      return service === 'consul' ? [[service, []]] : [];
+    });
+    return { index, body };
+  }
+
+  /** The services with a matching instance, each with the tags of those instances. */
+  async #filteredServices(asked: Asked): Promise<LazyJson> {
+    const found = new Map<string, Set<string>>();
+    const isOnNode = nodeTest(asked.parameters);
+    const filter = filterFor(asked.parameters, catalogOf(sample));
+    await this.#options.registered.whole(asked.signal);
+    await asked.work.forEach(this.#allEntries(asked), (entry) => {
+      if (entry === undefined || !isOfService(entry) || !isOnNode(entry.Node) || !filter(catalogOf(entry))) return;
+      const tags = found.get(entry.Service.Service) ?? new Set();
+      for (const tag of entry.Service.Tags) tags.add(tag);
+      found.set(entry.Service.Service, tags);
+    });
+    return LazyJson.object(found, ([name, tags]) => [[name, [...tags].sort()]]);
+  }
+
+  /** The checks of all services, with one status or `any`. */
+  async checks(asked: Asked, status: string): Promise<Answer> {
+    if (!checkStatuses.has(status)) throw new BadRequest(`Invalid state ${JSON.stringify(status)}`);
+    const filter = filterFor(asked.parameters, sample.Checks[0]);
+    const index = await this.#waiting.until(asked, this.allServices(asked));
+    await this.#options.registered.whole(asked.signal);
+    // Each service brings the check of its machine.
+    const isNewNode = firstOccurrence();
+    const body = LazyJson.array(this.#allEntries(asked), (entry) =>
+      (entry?.Checks ?? [])
+        .filter((check) => check.CheckID !== 'serfHealth' || isNewNode(check.Node))
+        .filter((check) => (status === 'any' || check.Status === status) && filter(check)),
+    );
+    return { index, body };
+  }
+
+  /** @param shownAs Of one instance; lists are joined. */
+  async instances(asked: Asked, service: string, shownAs: (entry: ServiceEntry) => object): Promise<Answer> {
+    const { members, registered, view } = this.#options;
+    const { caller, namespace, parameters } = asked;
+    const passing = parameters.flag('passing');
+    const tags = parameters.all('tag').map((tag) => tag.toLowerCase());
+    const isOnNode = nodeTest(parameters);
+    const filter = filterFor(parameters, [shownAs(sample)].flat()[0]);
+    const question = allOf(namespace, service.toLowerCase());
+    const isWanted = (entry: ServiceEntry): boolean => {
+      // An instance whose owner warns of it can be called, and does not pass.
+      if (passing && !entry.Checks.every(({ Status: status }) => status === 'passing')) return false;
+      const own = tags.length === 0 ? [] : entry.Service.Tags.map((tag) => tag.toLowerCase());
+      return tags.every((tag) => own.includes(tag)) && isOnNode(entry.Node);
+    };
+    const render = (entry: ServiceEntry | undefined): readonly object[] =>
+      entry !== undefined && isWanted(entry) ? [shownAs(entry)].flat().filter(filter) : [];
+    if (asked.datacenter !== this.#options.datacenter) {
+      checkService('service', question.service);
+      const { entries, index } = await remoteEntries(this.#options.clusters, this.#waiting, asked, question.service);
+      return { index, body: LazyJson.array(entries, render) };
+    }
+    const index = await this.#waiting.until(asked, {
+      authorize: () => this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]),
+      revision: () => view.read(question).revision,
+      changed: (_, signal) => untilCalled<void>((listener) => view.follow(question, listener), signal),
+    });
+    // Rollcall has no peering.
+    if (parameters.text('peer') !== '') return { index, body: [] };
+    await registered.whole(asked.signal);
+    const own = question.service === 'consul' ? members.entries(asked) : [];
+    const body = LazyJson.array(chained(own, this.#entries(question, passing)), render);
+    if (own.length > 0 || parameters.has('pretty')) return { index, body };
+    const key = `${namespace} ${parameters.question}`;
+    return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
+  }
+
+  authorizeList(caller: Caller): void {
+    this.#options.access.check('ListServices', caller);
+  }
+
+  /** Some instances as their owners see them: a check that fails does so, even if it fails on all. */
+  *own(names: readonly InstanceName[], caller: Caller): Generator<ServiceEntry, void, undefined> {
+    const { access, replica } = this.#options;
+    this.authorizeList(caller);
+    for (const { id, namespace, service } of names) {
+      const view = replica.state.view(namespace, service, id);
+      if (view === undefined || !access.sees(caller, `${namespace}/${service}`)) continue;
+      yield this.#entryOf(rollcall.v1.InstanceView.decode(view), false);
+    }
+  }
+
+  /** Any instance of the namespace. */
+  allServices({ caller, namespace }: Asked): Subject {
+    const { counts, replica } = this.#options;
+    return {
+      authorize: () => this.authorizeList(caller),
+      revision: (since) => {
+        const { state } = replica;
+        const { revision } = state.position;
+        if (since === undefined || since < state.historyFloor) return revision;
+        return isNone(state.changes(namespace, '', since, revision)) ? since : revision;
+      },
+      changed: (_, signal) => untilCalled((listener) => counts.follow(() => listener(undefined)), signal),
+    };
+  }
+
+  /** The members, and every instance that the caller may read. Yields undefined for a skipped service. */
+  *#allEntries(asked: Asked): Generator<ServiceEntry | undefined, void, undefined> {
+    const { access, members, replica } = this.#options;
+    const { caller, namespace } = asked;
+    yield* members.entries(asked);
+    for (const { service } of servicesIn(() => replica.state, namespace, pageSize)) {
+      if (access.sees(caller, `${namespace}/${service}`)) yield* this.#entries(allOf(namespace, service), false);
+      else yield undefined;
+    }
+  }
+
+  /** Yields undefined for a skipped instance, so that the reader can pause there. */
+  *#entries(question: ServiceQuestion, passing: boolean): Generator<ServiceEntry | undefined, void, undefined> {
+    const { replica, view } = this.#options;
+    const { set } = view.read(question);
+    const offered = this.#offered.get(set) ?? new Set(set.instances.map(({ id }) => id));
+    this.#offered.set(set, offered);
+    for (const views of walkViews(() => replica.state, question, pageSize)) {
+      for (const each of views) {
+        const instance = rollcall.v1.InstanceView.decode(each);
+        const isOffered = offered.has(instance.spec?.id ?? '');
+        yield isOffered || !passing ? this.#entryOf(instance, isOffered) : undefined;
+      }
+    }
+  }
+
+  /** The record of a node counts for all that is on it. */
+  #entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
+    const written = writtenIn(instance);
+    const namespace = instance.spec?.namespace || 'default';
+    const node = written && this.#options.registered.recordOf(namespace, written.node.name);
+    const seen = node === undefined ? written : written && { ...written, node };
+    return entryOf(instance, isOffered, this.#site, seen);
+  }
+}
+
+/** What `?node-meta=KEY:VALUE` asks for, which may be there several times. */
+export function nodeTest(parameters: Parameters): (node: Pick<Node, 'Meta'>) => boolean {
+  const wanted = parameters.all('node-meta').map((pair) => pair.split(':'));
+  return ({ Meta: meta }) => wanted.every(([key = '', ...value]) => meta[key] === value.join(':'));
+}
+
+/** Every change of an instance counts: clients read tags and metadata too. */
+function allOf(namespace: string, service: string): ServiceQuestion {
+  return { namespace, service, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll, everything: true };
+}
+
+function isNone(changes: Iterable<unknown>): boolean {
+  for (const _ of changes) return false;
+  return true;
+}

@@ -1,0 +1,161 @@
+import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
+import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
+import {
+  type NamedService,
+  queryOf,
+  serviceOfLabels,
+  serviceOfPath,
+} from '../../registry/api/traffic/service-names.ts';
+import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { Random } from '../../base/random.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import type { GivenAnswers } from './given-answers.ts';
+import { type Query, recordTypes, type ResponseCode } from './query.ts';
+import { DnsResponse } from './response.ts';
+import { ServiceRecords } from './service-records.ts';
+
+export interface AnswererOptions {
+  readonly replica: Pick<Replica, 'ageMs' | 'state'>;
+  readonly view: ClusterView;
+  readonly given: Pick<GivenAnswers, 'note'>;
+  readonly random: Random;
+  readonly domains: readonly string[];
+  readonly ttlSeconds: number;
+}
+
+export interface DnsAnswer {
+  readonly code: ResponseCode;
+  readonly bytes: Buffer;
+}
+
+/** How a query has come. */
+export interface Asker {
+  readonly address: string;
+  readonly isTcp: boolean;
+}
+
+/** A member that has heard no leader for so long does not say that a name is unknown. */
+const staleMs = 15_000;
+const plainUdpBytes = 512;
+/** HAProxy asks for this much, and never changes to TCP. */
+const udpBytesMax = 8_192;
+const tcpBytesMax = 65_535;
+/** Labels that say what a name means. */
+const markers: ReadonlySet<string> = new Set(['service', 'svc', 'addr', 'ns', 'dc']);
+
+/** Answers queries for the domains of this member from its applied state. It never asks another server. */
+export class DnsAnswerer {
+  readonly #options: AnswererOptions;
+  /** The longest first. */
+  readonly #domains: readonly (readonly string[])[];
+  readonly #records = new WeakMap<ServiceSet, ServiceRecords>();
+
+  constructor(options: AnswererOptions) {
+    this.#options = options;
+    const domains = options.domains.map((domain) => domain.toLowerCase().replace(/\.$/, '').split('.'));
+    this.#domains = domains.sort((a, b) => b.length - a.length);
+  }
+
+  /** A promise if the first answer of another cluster is on its way. */
+  answer(query: Query, asker: Asker): DnsAnswer | Promise<DnsAnswer> {
+    const { ednsBytes = plainUdpBytes, labels, problem } = query;
+    const domainLabels = this.#domains.find((domain) => endsWith(labels, domain))?.length ?? 0;
+    const bytesMax = asker.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
+    const response = new DnsResponse(query, { bytesMax, domainLabels, ttlSeconds: this.#options.ttlSeconds });
+    if (problem !== undefined || domainLabels === 0) return finished(response, problem ?? 'REFUSED');
+    try {
+      return this.#ofName(response, query, labels.slice(0, -domainLabels), asker);
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      return finished(response, error.reason === 'PERMISSION_DENIED' ? 'REFUSED' : 'SERVFAIL');
+    }
+  }
+
+  /** An answer without records. @param isCut Tells the client to ask again over TCP. */
+  refusal(query: Query, isCut: boolean): DnsAnswer {
+    const response = new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 });
+    return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
+  }
+
+  /** SERVFAIL, after which a resolver asks another member. */
+  failure(query: Query): DnsAnswer {
+    return finished(new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 }), 'SERVFAIL');
+  }
+
+  /** @param labels Without the domain. */
+  #ofName(
+    response: DnsResponse,
+    query: Query,
+    labels: readonly string[],
+    asker: Asker,
+  ): DnsAnswer | Promise<DnsAnswer> {
+    const [first = '', second] = labels;
+    if (labels.length === 0 && query.type === recordTypes.soa) {
+      response.addAuthority(this.#options.replica.state.position.revision, true);
+    } else if (second === 'addr' && labels.length <= 3 && /^(?:[0-9a-f]{8}|[0-9a-f]{32})$/.test(first)) {
+      const wanted = first.length === 8 ? recordTypes.a : recordTypes.aaaa;
+      if (query.type === wanted || query.type === recordTypes.any) response.addAddress(Buffer.from(first, 'hex'));
+    } else if (labels.some((label) => /[./]/.test(label))) {
+      return this.#unknown(response);
+    } else if (!this.#leadsOn(labels)) {
+      const named = labels.length === 1 ? serviceOfPath(first) : serviceOfLabels(labels);
+      return named === undefined ? this.#unknown(response) : this.#ofService(response, query, named, asker);
+    }
+    return this.#found(response);
+  }
+
+  /** Whether a name only has others below it. A resolver that hears NXDOMAIN for it would not ask for these. */
+  #leadsOn(labels: readonly string[]): boolean {
+    const [first = '', second = ''] = labels;
+    if (labels.length === 0 || (labels.length === 1 && this.#isCluster(first))) return true;
+    if (first.startsWith('_') && !second.startsWith('_')) return true;
+    if (labels.length > 1 && serviceOfLabels(labels) !== undefined) return false;
+    return markers.has(first) || markers.has(second);
+  }
+
+  #ofService(response: DnsResponse, query: Query, named: NamedService, asker: Asker): DnsAnswer | Promise<DnsAnswer> {
+    const { given, random, view } = this.#options;
+    const { address, isTcp } = asker;
+    if (!this.#isCluster(named.cluster)) return this.#unknown(response);
+    const question = { ...queryOf(named), maybePortless: true };
+    const set = view.of(question, { actor: 'dns', origin: address });
+    // A remote may be removed meanwhile: the second answer then says so.
+    const again = (): DnsAnswer | Promise<DnsAnswer> => this.answer(query, asker);
+    if (view.isPending(question)) return view.known(question).then(again, again);
+    if (!view.isOwn(named.cluster)) assertKnown(view.elsewhere(named.cluster, named));
+    const records = this.#records.get(set) ?? new ServiceRecords(set);
+    this.#records.set(set, records);
+    if (records.isEmpty) return this.#unknown(response);
+    if (view.isOwn(named.cluster)) given.note(named, set.revision);
+    const isIncomplete = records.addTo(response, query, `${random.below('order-of-records', 2 ** 32)}`);
+    // Without EDNS a subset is the answer: some forwarders pass on a cut answer without its records.
+    const isCut = isIncomplete && !isTcp && (query.ednsBytes !== undefined || response.answers === 0);
+    return isCut ? finished(response, 'NOERROR', true) : this.#found(response);
+  }
+
+  #isCluster(name: string): boolean {
+    return this.#options.view.isOwn(name) || this.#options.view.isRemote(name);
+  }
+
+  #found(response: DnsResponse): DnsAnswer {
+    if (response.answers === 0) response.addAuthority(this.#options.replica.state.position.revision, false);
+    return finished(response, 'NOERROR');
+  }
+
+  #unknown(response: DnsResponse): DnsAnswer {
+    const { replica } = this.#options;
+    // Resolvers then ask another member.
+    if (replica.ageMs() > staleMs) return finished(response, 'SERVFAIL');
+    response.addAuthority(replica.state.position.revision, false);
+    return finished(response, 'NXDOMAIN');
+  }
+}
+
+function finished(response: DnsResponse, code: ResponseCode, isCut = false): DnsAnswer {
+  return { code, bytes: response.finish(code, isCut) };
+}
+
+function endsWith(labels: readonly string[], domain: readonly string[]): boolean {
+  return domain.every((label, i) => labels[labels.length - domain.length + i] === label);
+}

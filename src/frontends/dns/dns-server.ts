@@ -1,0 +1,171 @@
+import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Quotas, type SharedQuota } from '../../base/limits/shared-quota.ts';
+import type { Network } from '../../daemon/net/targets.ts';
+import type { Asker, DnsAnswer, DnsAnswerer } from './answerer.ts';
+import { NetworkBounds } from './network-bounds.ts';
+import { readQuery, type ResponseCode } from './query.ts';
+
+/** How a query has ended: with an answer, or without one because of its network or the bound of that. */
+export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
+
+export interface DnsServerOptions {
+  readonly answerer: Pick<DnsAnswerer, 'answer' | 'failure' | 'refusal'>;
+  readonly clock: Clock;
+  readonly networks: readonly Network[];
+  /** Of each network, over UDP and again over TCP. */
+  readonly queriesPerSecondMax: number;
+  readonly onQuery: (outcome: QueryOutcome, address: string) => void;
+  /** A bug has failed a query. */
+  readonly onError: (error: unknown) => void;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+}
+
+export const dnsLimits = {
+  connectionsMax: 1_000,
+  /** A connection ends if it brings no whole query for so long. */
+  idleMsMax: 10_000,
+  queryBytesMax: 4_096,
+} as const;
+
+/** With port 0, the port that TCP gets may be taken for UDP. */
+const attemptsMax = 10;
+
+/** Takes DNS queries over UDP and TCP on one port. */
+export class DnsServer {
+  readonly #options: DnsServerOptions;
+  /** Anybody can forge the sender of UDP: that must not use up what real clients get over TCP. */
+  readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkBounds>>;
+  readonly #connections = new Set<Socket>();
+  readonly #quota: SharedQuota;
+  #tcp: Server | undefined;
+  #udp: UdpSocket | undefined;
+  #limited = 0;
+
+  constructor(options: DnsServerOptions) {
+    this.#options = options;
+    this.#quota = (options.quotas ?? new Quotas()).create('dns_connections', dnsLimits.connectionsMax);
+    const bounds = (): NetworkBounds => new NetworkBounds(options.networks, options.queriesPerSecondMax, options.clock);
+    this.#bounds = { udp: bounds(), tcp: bounds() };
+  }
+
+  /** Resolves with the port. Rejects if the address is not available. */
+  async start(host: string, port: number): Promise<number> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#listen(host, port);
+      } catch (error) {
+        this.stop();
+        if (port !== 0 || attempt === attemptsMax) throw error;
+      }
+    }
+  }
+
+  stop(): void {
+    this.#tcp?.close();
+    this.#udp?.close();
+    this.#tcp = this.#udp = undefined;
+    for (const socket of this.#connections) socket.destroy();
+  }
+
+  async #listen(host: string, wanted: number): Promise<number> {
+    const tcp = (this.#tcp = createServer({ noDelay: true }, (socket) => this.#accept(socket)));
+    await once(tcp.listen({ host, port: wanted }), 'listening');
+    const { address, family, port } = tcp.address() as AddressInfo;
+    const udp = (this.#udp = createSocket(family === 'IPv6' ? 'udp6' : 'udp4'));
+    udp.on('message', (bytes, from) => {
+      // Only a forged sender has no port.
+      if (from.port === 0) return;
+      this.#answer(bytes, { address: from.address, isTcp: false }, (answer) => {
+        if (udp === this.#udp) udp.send(answer, from.port, from.address, ignore);
+      });
+    });
+    await once(udp.bind({ address, port }), 'listening');
+    tcp.on('error', ignore);
+    udp.on('error', ignore);
+    return port;
+  }
+
+  #accept(socket: Socket): void {
+    const { clock, onQuery } = this.#options;
+    const address = socket.remoteAddress ?? '';
+    socket.on('error', ignore);
+    if (this.#bounds.tcp.of(address) === undefined) {
+      onQuery('unlisted', address);
+      socket.destroy();
+      return;
+    }
+    const holding = this.#quota.acquire(address, () => socket.destroy());
+    if (holding === undefined) return void socket.destroy();
+    const idle = (): Timer => clock.setTimer(dnsLimits.idleMsMax, () => socket.destroy(), { unref: true });
+    let timer = idle();
+    let unread: Buffer = Buffer.alloc(0);
+    const send = (answer: Buffer): void => {
+      socket.write(Buffer.concat([Buffer.of(answer.length >> 8, answer.length & 0xff), answer]));
+    };
+    const answerAll = (): void => {
+      while (unread.length >= 2 && !socket.writableNeedDrain) {
+        const end = 2 + unread.readUInt16BE(0);
+        if (end > dnsLimits.queryBytesMax) return void socket.destroy();
+        if (unread.length < end) break;
+        if (!this.#answer(unread.subarray(2, end), { address, isTcp: true }, send)) return void socket.destroy();
+        unread = unread.subarray(end);
+        timer.cancel();
+        timer = idle();
+      }
+      if (socket.writableNeedDrain) socket.pause();
+      else socket.resume();
+    };
+    this.#connections.add(socket);
+    socket.on('drain', answerAll).on('data', (bytes: Buffer) => {
+      unread = Buffer.concat([unread, bytes]);
+      answerAll();
+    });
+    socket.on('close', () => {
+      timer.cancel();
+      holding.release();
+      this.#connections.delete(socket);
+    });
+  }
+
+  /** Returns false if the bytes are no query of a listed network. */
+  #answer(bytes: Buffer, asker: Asker, send: (answer: Buffer) => void): boolean {
+    const { answerer, clock, onError, onQuery } = this.#options;
+    const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
+    if (allowance === undefined) onQuery('unlisted', asker.address);
+    const query = allowance && readQuery(bytes);
+    if (allowance === undefined || query === undefined) return false;
+    if (!allowance.isLeft) {
+      onQuery('limited', asker.address);
+      // Every second query over UDP is sent to TCP, by an answer that is no larger than itself.
+      if (asker.isTcp || this.#limited++ % 2 === 0) send(answerer.refusal(query, !asker.isTcp).bytes);
+      return true;
+    }
+    const end = ({ bytes: answer, code }: DnsAnswer): void => {
+      onQuery(code, asker.address);
+      send(answer);
+    };
+    const fail = (error: unknown): void => {
+      onError(error);
+      end(answerer.failure(query));
+    };
+    const startMs = clock.monotonicMs();
+    try {
+      const answer = answerer.answer(query, asker);
+      allowance.spend(clock.monotonicMs() - startMs);
+      if (answer instanceof Promise) answer.then(end, fail).catch(onError);
+      else end(answer);
+    } catch (error) {
+      allowance.spend(clock.monotonicMs() - startMs);
+      fail(error);
+    }
+    return true;
+  }
+}
+
+function ignore(): void {
+  // A client that is gone asks again.
+}

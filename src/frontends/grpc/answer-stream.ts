@@ -1,0 +1,104 @@
+import type { ServerWritableStream } from '@grpc/grpc-js';
+import type { Caller } from '../../registry/api/types.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { CallContext } from './call-context.ts';
+import { callerOfStream, openForCaller, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
+import { asBuffer } from './method-table.ts';
+import type { MethodName } from './observer.ts';
+import type { OpenStreams } from './open-streams.ts';
+import { callStatusOf } from './status-errors.ts';
+
+/** Makes the answers to a request, each one when the client has taken the last one. */
+export type Answers = (request: Buffer, caller: Caller, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
+export interface AnswerStreamOptions {
+  readonly name: MethodName;
+  readonly onClosed: () => void;
+  /** A client that takes no answer for so long loses the stream. Default: it may take its time. */
+  readonly stallMsMax?: number;
+}
+
+/** One stream of answers to one request. */
+export class AnswerStream {
+  readonly caller: Caller;
+  readonly #call: ServerWritableStream<Buffer, Buffer>;
+  readonly #context: CallContext;
+  readonly #options: AnswerStreamOptions;
+  readonly #record: StreamRecord;
+  readonly #stop = new AbortController();
+
+  constructor(call: ServerWritableStream<Buffer, Buffer>, context: CallContext, options: AnswerStreamOptions) {
+    this.#call = call;
+    this.#context = context;
+    this.#options = options;
+    this.#record = new StreamRecord(context, options.name);
+    this.caller = callerOfStream(context, call);
+    // This comes at the end of every call.
+    call.on('cancelled', () => this.#close());
+  }
+
+  endWith(error: RollcallError): void {
+    if (this.#stop.signal.aborted) return;
+    this.#record.end(error.code);
+    this.#call.emit('error', callStatusOf(error));
+    this.#close();
+  }
+
+  /** Until the last answer or the end of the stream. Never rejects. */
+  async run(answers: Answers): Promise<void> {
+    const { signal } = this.#stop;
+    try {
+      for await (const answer of answers(this.#call.request, this.caller, signal)) {
+        if (signal.aborted) return;
+        await this.#sent(asBuffer(answer));
+      }
+      if (signal.aborted) return;
+      // The wire also reports the end of a call that has succeeded as cancelled.
+      this.#record.end('OK');
+      this.#call.end();
+    } catch (thrown) {
+      // The client has left while the stream waited.
+      if (!signal.aborted) this.endWith(toCallerError(this.#context, thrown));
+    }
+  }
+
+  /** Resolves when the client has room for more, or has left. */
+  #sent(bytes: Buffer): Promise<void> {
+    const { stallMsMax } = this.#options;
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer?.cancel();
+        this.#stop.signal.removeEventListener('abort', end);
+        resolve();
+      };
+      const stalled = (): void => {
+        this.endWith(new RollcallError('DEADLINE', `the client took nothing for ${stallMsMax} ms; call again`));
+      };
+      const timer = stallMsMax === undefined ? undefined : this.#context.clock.setTimer(stallMsMax, stalled);
+      this.#stop.signal.addEventListener('abort', end);
+      this.#call.write(bytes, end);
+    });
+  }
+
+  #close(): void {
+    if (this.#stop.signal.aborted) return;
+    this.#record.end(outcomeOf(this.#context, this.#call, undefined));
+    this.#stop.abort();
+    this.#options.onClosed();
+  }
+}
+
+/** The handler of a method whose answers come one by one. */
+export function answerHandler(
+  context: CallContext,
+  open: OpenStreams<AnswerStream>,
+  options: Omit<AnswerStreamOptions, 'onClosed'>,
+  answers: Answers,
+): (call: ServerWritableStream<Buffer, Buffer>) => void {
+  return (call) =>
+    openForCaller(context, call, () => {
+      const stream = new AnswerStream(call, context, { ...options, onClosed: () => open.remove(stream) });
+      open.add(stream);
+      void stream.run(answers);
+    });
+}

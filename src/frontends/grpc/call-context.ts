@@ -1,0 +1,134 @@
+import type { EventEmitter } from 'node:events';
+import { isIP } from 'node:net';
+import { anonymous, StreamUses } from '../../registry/auth/identity.ts';
+import { assert } from '../../base/assert.ts';
+import type { SpanSource } from '../../base/call-span.ts';
+import type { Clock } from '../../base/clock.ts';
+import { internalError, RollcallError } from '../../base/errors.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import type { SharedQuota } from '../../base/limits/shared-quota.ts';
+import { type Callers, type CredentialedCall } from './callers.ts';
+import type { GrpcLimits } from './limits.ts';
+import type { CallOutcome, GrpcObserver, MethodName } from './observer.ts';
+import { callStatusOf } from './status-errors.ts';
+import type { UnaryMethod } from './unary-call.ts';
+
+/** What all handlers in this folder use. */
+export interface CallContext {
+  readonly clock: Clock;
+  readonly limits: GrpcLimits;
+  readonly observer: GrpcObserver;
+  /** Called for a bug in this program: only the call fails, and the owner logs the error. */
+  readonly onError: (error: unknown) => void;
+  /** For large unary responses that their clients have not read yet. Default: no limit. */
+  readonly responseBytes?: SharedQuota;
+  /** Whether the member listens only on loopback. Default: it does not. */
+  readonly isLoopbackOnly?: () => boolean;
+  /** Default: nobody is known. */
+  readonly callers?: Callers;
+  /** Closes the connection of a caller's origin, once what was sent has had time to leave. */
+  readonly disconnect?: (origin: string) => void;
+  /** Default: calls are not traced. */
+  readonly spans?: SpanSource | undefined;
+  /** Gets each unary method, for the other front ends. */
+  readonly onUnary?: (method: UnaryMethod<unknown, unknown>) => void;
+}
+
+/** The part of a call that says who calls and whether it is over. */
+interface AnyCall extends CredentialedCall {
+  readonly cancelled: boolean;
+  getDeadline(): Date | number;
+}
+
+/** The caller; without a credential, only its address is known. Throws UNAUTHENTICATED. */
+export function callerOf({ callers }: CallContext, call: AnyCall): Caller {
+  return { ...(callers?.of(call) ?? { actor: anonymous }), origin: call.getPeer() };
+}
+
+/** The same for a stream, whose rights are checked again when they change. */
+export function callerOfStream(context: CallContext, call: AnyCall): Caller {
+  return { ...callerOf(context, call), uses: new StreamUses() };
+}
+
+/**
+ * The same, with the deadline of a unary call by the monotonic clock. The call has it by the wall clock, and does not
+ * notice if that clock has jumped since the call arrived.
+ */
+export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller {
+  const deadlineMs = context.clock.monotonicMs() + msLeft(context, call);
+  const origin = call.getPeer();
+  const address = (): string | undefined => reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
+  const known = { actor: anonymous, origin, deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs, address };
+  // Each call passes here. To spread objects, or to add fields later, takes several times as long.
+  return Object.assign(known, context.callers?.of(call));
+}
+
+/** Opens a stream once its caller is known: to check the token of another issuer takes time. */
+export function openForCaller(context: CallContext, call: AnyCall & EventEmitter, open: () => void): void {
+  const fail = (thrown: unknown): void => void call.emit('error', callStatusOf(toCallerError(context, thrown)));
+  const begin = (): void => {
+    if (call.cancelled) return;
+    try {
+      open();
+    } catch (thrown) {
+      fail(thrown);
+    }
+  };
+  const prepared = context.callers?.prepare(call);
+  if (prepared === undefined) begin();
+  else prepared.then(begin).catch(fail);
+}
+
+/**
+ * The address at which other clients can reach the far end of a connection; undefined if unknown. A loopback address
+ * means a different machine to each client, unless all run on this one.
+ *
+ * @param peer address:port, an IPv6 address in brackets or not.
+ */
+export function reachableAddress(peer: string, isLoopbackOnly: boolean): string | undefined {
+  const named = peer.slice(0, Math.max(0, peer.lastIndexOf(':')));
+  const host = named.includes(':') ? named.replace(/^\[(.*)\]$/, '$1').replace(/^::ffff:(?=\d+\.)/i, '') : named;
+  if (isIP(host) === 0 || host.includes('%')) return undefined;
+  return !isLoopbackOnly && isLoopback(host) ? undefined : host;
+}
+
+/** Time until the deadline of a call: 0 or less if it has passed, Infinity if there is none. */
+export function msLeft(context: CallContext, call: AnyCall): number {
+  return Number(call.getDeadline()) - context.clock.wallMs();
+}
+
+/** The error that the caller gets. Anything except a RollcallError is a bug, of which the caller gets no details. */
+export function toCallerError(context: CallContext, error: unknown): RollcallError {
+  if (error instanceof RollcallError) return error;
+  context.onError(error);
+  return internalError();
+}
+
+/** How a call ended for its client: an answer that came too late is not a success. */
+export function outcomeOf(context: CallContext, call: AnyCall, error: RollcallError | undefined): CallOutcome {
+  if (!call.cancelled) return error === undefined ? 'OK' : error.code;
+  return msLeft(context, call) <= 0 ? 'DEADLINE_EXCEEDED' : 'CANCELLED';
+}
+
+/** Tells the observer once how a stream ended. */
+export class StreamRecord {
+  readonly #context: CallContext;
+  readonly #method: MethodName;
+  readonly #startedMs: number;
+  #told = false;
+
+  constructor(context: CallContext, method: MethodName) {
+    this.#context = context;
+    this.#method = method;
+    this.#startedMs = context.clock.monotonicMs();
+  }
+
+  end(outcome: CallOutcome): void {
+    if (this.#told) return;
+    this.#told = true;
+    const durationMs = this.#context.clock.monotonicMs() - this.#startedMs;
+    assert(durationMs >= 0, () => `a ${this.#method} stream lasted ${durationMs} ms`);
+    this.#context.observer.callEnded(this.#method, outcome, durationMs);
+  }
+}

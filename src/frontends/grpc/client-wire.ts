@@ -1,0 +1,26 @@
+import type { Socket } from 'node:net';
+import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { Clock } from '../../base/clock.ts';
+import type { StreamRefusal } from '../../core/transport/stream-guard.ts';
+import type { GrpcLimits } from './limits.ts';
+
+/** What speaks HTTP/2 on the clients' port: `src/frontends/grpc/wire`, or the server of grpc-js. */
+export const wireNames = ['rollcall', 'grpc-js'] as const;
+export type WireName = (typeof wireNames)[number];
+
+export interface WireOptions {
+  readonly clock: Clock;
+  readonly limits: GrpcLimits;
+  /** Why a call is refused before anything of it is read; undefined: it is not. */
+  readonly refusal: (path: string, connectionId: string, hasToken: boolean) => StreamRefusal | undefined;
+}
+
+/** Turns connections into calls of handlers. Add all services before the first connection. */
+export interface Wire {
+  addService(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void;
+  /** The first bytes of the socket are the preface of HTTP/2. */
+  accept(socket: Socket): void;
+  /** Sends GOAWAY. Each connection closes when its calls have ended. */
+  drain(graceMs: number): void;
+  close(): void;
+}

@@ -1,0 +1,205 @@
+import type { ServiceDefinition } from '@grpc/grpc-js';
+import type { ClientTlsOptions } from '../../daemon/net/tls.ts';
+import { responseLimits } from '../../registry/api/response-limits.ts';
+import type { Access } from '../../registry/auth/access.ts';
+import { ClientIdentities } from '../../registry/auth/connections.ts';
+import { Credentials, type JwtVerifier } from '../../registry/auth/credentials.ts';
+import { guardedName, type Permissions } from '../../registry/auth/permissions.ts';
+import { assert } from '../../base/assert.ts';
+import type { SpanSource } from '../../base/call-span.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { Quotas } from '../../base/limits/shared-quota.ts';
+import type { CallContext } from './call-context.ts';
+import { Callers } from './callers.ts';
+import { ClientListener } from './client-listener.ts';
+import type { Wire, WireName, WireOptions } from './client-wire.ts';
+import { grpcJsWire } from './grpc-js-wire.ts';
+import type { GrpcService } from './grpc-service.ts';
+import { HealthService } from './health-service.ts';
+import type { GrpcLimits } from './limits.ts';
+import { grpcLimits } from './limits.ts';
+import { LocalCalls } from './local-calls.ts';
+import type { GrpcObserver, MethodName } from './observer.ts';
+import type { EndableStream, MovableStream, OpenStreams } from './open-streams.ts';
+import { reflectionServices } from './reflection-service.ts';
+import type { UnaryMethod } from './unary-call.ts';
+import { WireServer } from './wire/wire-server.ts';
+
+export interface GrpcServerOptions {
+  /** Makes all services except health and reflection, which every member has. */
+  readonly services: (context: CallContext) => readonly GrpcService[];
+  readonly clock: Clock;
+  readonly observer: GrpcObserver;
+  /** Default `grpcLimits`. */
+  readonly limits?: GrpcLimits;
+  /** Default `rollcall`. */
+  readonly wire?: WireName | undefined;
+  /** Default: plaintext only. */
+  readonly tls?: ClientTlsOptions | undefined;
+  /** Default: everybody may do everything. */
+  readonly access?: Access | undefined;
+  /** Default: tokens of others are not accepted. */
+  readonly jwt?: JwtVerifier | undefined;
+  /** Default: calls are not traced. */
+  readonly spans?: SpanSource | undefined;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Called for a bug that has failed a call. */
+  readonly onError: (error: unknown) => void;
+}
+
+/** The pause that a stopping member asks of its clients: short, as other members serve them at once. */
+const stoppingRetryAfterMs = 100;
+/** How often a drain checks whether the last session or connection has ended. */
+const drainPollMs = 10;
+
+/**
+ * The gRPC front end of one member: all its services on one port. `listen` once, then `setServing` as the replica's
+ * state changes, then `drain` once.
+ */
+export class GrpcServer {
+  /** For the other front ends of this member. */
+  readonly calls: LocalCalls;
+  readonly #clock: Clock;
+  readonly #limits: GrpcLimits;
+  readonly #wire: Wire;
+  readonly #listener: ClientListener;
+  readonly #health = new HealthService(['rollcall.v1.Registry']);
+  readonly #streams: readonly OpenStreams<EndableStream>[];
+  readonly #sessions: readonly OpenStreams<MovableStream>[];
+  readonly #rules: Access | undefined;
+  /** The rules by which all open streams were allowed. */
+  #reviewedRevision = 0;
+  #isLoopbackOnly = false;
+  #state: 'new' | 'listening' | 'draining' = 'new';
+
+  constructor(options: GrpcServerOptions) {
+    const limits = options.limits ?? grpcLimits;
+    const identities = options.tls && new ClientIdentities(options.tls, options.clock);
+    const rules = (this.#rules = options.access);
+    const callers = new Callers(new Credentials({ access: rules, connections: identities, jwt: options.jwt }));
+    const unary = new Map<MethodName, UnaryMethod<unknown, unknown>>();
+    const context: CallContext = {
+      clock: options.clock,
+      limits,
+      observer: options.observer,
+      onError: options.onError,
+      responseBytes: (options.quotas ?? new Quotas()).create('grpc_response_bytes', responseLimits.unreadBytesMax),
+      isLoopbackOnly: () => this.#isLoopbackOnly,
+      callers,
+      spans: options.spans,
+      disconnect: (origin) => this.#listener.disconnect(origin),
+      onUnary: (method) => unary.set(method.name, method),
+    };
+    this.calls = new LocalCalls(context, unary);
+    this.#clock = options.clock;
+    this.#limits = limits;
+    const wired: WireOptions = { clock: options.clock, limits, refusal: callers.refusal.bind(callers) };
+    this.#wire = options.wire === 'grpc-js' ? grpcJsWire(wired) : new WireServer(wired);
+    const services: GrpcService[] = [...options.services(context), this.#health, ...reflectionServices()];
+    for (const service of services) {
+      if (service.permissions !== 'anybody') {
+        assertGuarded(service.definition, service.permissions);
+        rules?.permit(service.permissions);
+      }
+      this.#wire.addService(service.definition, service.implementation);
+    }
+    this.#streams = services.flatMap(({ streams = [] }) => streams);
+    this.#sessions = services.flatMap(({ sessions = [] }) => sessions);
+    this.#listener = new ClientListener({
+      clock: options.clock,
+      limits,
+      observer: options.observer,
+      tls: options.tls?.source,
+      onConnection: (socket) => {
+        identities?.add(socket);
+        this.#wire.accept(socket);
+      },
+    });
+  }
+
+  /** Open connections. */
+  get connections(): number {
+    return this.#listener.connections;
+  }
+
+  /** Resolves with the port, which the system chooses for port 0. Rejects if the address is not available. */
+  listen(host: string, port: number): Promise<number> {
+    assert(this.#state === 'new', () => `listen while ${this.#state}`);
+    this.#state = 'listening';
+    this.#isLoopbackOnly = isLoopback(host);
+    return this.#listener.listen(host, port);
+  }
+
+  /** Sets the answer of the health service, which is false at first. */
+  setServing(serving: boolean): void {
+    if (this.#state !== 'draining') this.#health.setServing(serving);
+  }
+
+  /** Ends the streams of callers whose credentials or rights have gone. Call it when rights change, and each second. */
+  reviewStreams(): void {
+    const rules = this.#rules;
+    if (rules === undefined) return;
+    const { revision } = rules;
+    const isChanged = revision !== this.#reviewedRevision;
+    this.#reviewedRevision = revision;
+    for (const streams of [...this.#streams, ...this.#sessions]) {
+      streams.forEach((stream) => {
+        const { caller } = stream;
+        const end = caller && (isChanged ? rules.endOf(caller) : rules.expiryOf(caller));
+        if (end !== undefined) stream.endWith(end);
+      });
+    }
+  }
+
+  /** Asks clients with sessions here to open their next streams on another member. Serves them until then. */
+  sendSessionsAway(): void {
+    for (const sessions of this.#sessions) sessions.forEach((stream) => stream.sendAway());
+  }
+
+  /**
+   * Accepts no more connections, sends GOAWAY on open ones, ends the streams with NOT_SERVING (session streams after
+   * they had time to move), and lets unary calls finish. Resolves when the last connection has ended; closes the rest
+   * after `graceMs`.
+   */
+  async drain(graceMs: number): Promise<void> {
+    assert(this.#state !== 'draining', 'drain is called once');
+    this.#state = 'draining';
+    this.#health.setServing(false);
+    this.#listener.close();
+    const stopping = new RollcallError('NOT_SERVING', 'this member is stopping; go on with another one', {
+      retryAfterMs: stoppingRetryAfterMs,
+    });
+    const nowMs = this.#clock.monotonicMs();
+    this.sendSessionsAway();
+    for (const streams of this.#streams) streams.endAll(stopping);
+    this.#wire.drain(graceMs);
+    const leaveMs = Math.min(graceMs / 2, this.#limits.sessionLeaveMsMax);
+    await this.#until(() => this.#sessions.every(({ size }) => size === 0), nowMs + leaveMs);
+    for (const sessions of this.#sessions) sessions.endAll(stopping);
+    await this.#until(() => this.#listener.connections === 0, nowMs + graceMs);
+    this.#wire.close();
+    this.#listener.destroyAll();
+  }
+
+  /** Resolves when `isDone`, or when the time is over. */
+  #until(isDone: () => boolean, untilMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const look = (): void => {
+        if (isDone() || this.#clock.monotonicMs() >= untilMs) resolve();
+        else this.#clock.setTimer(drainPollMs, look);
+      };
+      look();
+    });
+  }
+}
+
+/** Whoever adds a method has to say who may call it. */
+function assertGuarded(definition: ServiceDefinition, permissions: Permissions): void {
+  for (const { path } of Object.values(definition)) {
+    const name = guardedName(path);
+    assert(Object.hasOwn(permissions, name), () => `nothing says who may call the method ${name}`);
+  }
+}

@@ -1,0 +1,36 @@
+import type { Caller } from '../../registry/api/types.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { CallContext } from './call-context.ts';
+import { toCallerError } from './call-context.ts';
+import type { MethodName } from './observer.ts';
+import type { EndingCall, UnaryMethod } from './unary-call.ts';
+
+/** Makes unary calls for the other front ends of this member, with the same checks and metrics as over gRPC. */
+export class LocalCalls {
+  readonly #context: CallContext;
+  readonly #methods: ReadonlyMap<MethodName, UnaryMethod<unknown, unknown>>;
+
+  constructor(context: CallContext, methods: ReadonlyMap<MethodName, UnaryMethod<unknown, unknown>>) {
+    this.#context = context;
+    this.#methods = methods;
+  }
+
+  /** @param request The encoded message of the method. Rejects with RollcallError. */
+  async run(name: string, request: Uint8Array, caller: Caller, call: EndingCall): Promise<Uint8Array> {
+    const method = this.#methods.get(name as MethodName);
+    if (method === undefined) throw new RollcallError('UNKNOWN_METHOD', `there is no call ${name} without a stream`);
+    const { clock, observer } = this.#context;
+    const startedMs = clock.monotonicMs();
+    const ended = (outcome: 'OK' | RollcallError['code']): void =>
+      observer.callEnded(method.name, outcome, clock.monotonicMs() - startedMs);
+    try {
+      const answer = method.render(await method.run(method.parse(request, caller), caller, call));
+      ended('OK');
+      return answer;
+    } catch (thrown) {
+      const error = toCallerError(this.#context, thrown);
+      ended(error.code);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,25 @@
+import type { MethodName } from '../../registry/auth/permissions.ts';
+import type { StatusCode } from '../../base/errors.ts';
+
+export type { MethodName };
+
+export type CallOutcome = 'OK' | StatusCode;
+
+/**
+ * Why a connection was closed before its first call: too many connections in total or from its address, no frame in
+ * time, TLS, HTTP/1 or something else instead of HTTP/2, or a failed socket.
+ */
+export type RefusalCause = 'connections' | 'address' | 'silent' | 'tls' | 'http1' | 'garbage' | 'broken';
+
+/** Gets the events of the gRPC front end, for metrics and the log. Must not throw. */
+export interface GrpcObserver {
+  /** A call that ended; `durationMs` since its request was complete, for streams since they opened. */
+  callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void;
+  streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
+  connectionsChanged(open: number): void;
+  connectionRefused(cause: RefusalCause, address: string): void;
+  /** A bug has failed a request. Default: the member treats it as fatal, so that tests notice. */
+  requestFailed?(error: unknown): void;
+  /** Fields of a spec that this version does not know. */
+  unknownFields(count: number): void;
+}

@@ -1,0 +1,48 @@
+import { assert } from '../../base/assert.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import type { RollcallError } from '../../base/errors.ts';
+
+/** A stream that a member can end by itself. */
+export interface EndableStream {
+  /** Who may lose the right to it. Undefined: anybody may have it. */
+  readonly caller: Caller | undefined;
+  endWith(error: RollcallError): void;
+}
+
+/** One whose client can go on at another member. */
+export interface MovableStream extends EndableStream {
+  /** Asks the client to do so, and serves it until then. */
+  sendAway(): void;
+}
+
+/** The open streams of one method, so that they can be counted, and ended when the member stops. */
+export class OpenStreams<Stream extends EndableStream = EndableStream> {
+  readonly #open = new Set<Stream>();
+  readonly #onChanged: (open: number) => void;
+
+  constructor(onChanged: (open: number) => void) {
+    this.#onChanged = onChanged;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  add(stream: Stream): void {
+    assert(!this.#open.has(stream), 'a stream is opened once');
+    this.#open.add(stream);
+    this.#onChanged(this.#open.size);
+  }
+
+  remove(stream: Stream): void {
+    if (this.#open.delete(stream)) this.#onChanged(this.#open.size);
+  }
+
+  forEach(tell: (stream: Stream) => void): void {
+    for (const stream of this.#open) tell(stream);
+  }
+
+  endAll(error: RollcallError): void {
+    for (const stream of this.#open) stream.endWith(error);
+  }
+}

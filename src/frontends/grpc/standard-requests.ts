@@ -1,0 +1,94 @@
+import type {
+  ServerDuplexStream,
+  ServiceDefinition,
+  UntypedHandleCall,
+  UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import { invalidField, RollcallError } from '../../base/errors.ts';
+import { callStatusOf } from './status-errors.ts';
+
+/**
+ * Checks the requests of the standard services (health, reflection) before their packages decode and answer them. The
+ * packages leave malformed requests to grpc-js, which reports INTERNAL, and they repeat names of the request in the
+ * answer, where a long one would make trailers that no client accepts.
+ */
+export const standardRequestBytesMax = 1_024;
+
+/** What the handler gets instead of a refused request. */
+class RefusedRequest {
+  readonly error: RollcallError;
+
+  constructor(error: RollcallError) {
+    this.error = error;
+  }
+}
+
+type Handler = (call: AnyCall, callback: (error: unknown) => void) => void;
+type AnyCall = ServerDuplexStream<unknown, unknown> & { readonly request: unknown };
+
+/** The same service, but malformed or long requests get INVALID_ARGUMENT and do not reach the package's handlers. */
+export function checkedService(
+  definition: ServiceDefinition,
+  implementation: UntypedServiceImplementation,
+): { readonly definition: ServiceDefinition; readonly implementation: UntypedServiceImplementation } {
+  const checked: Record<string, ServiceDefinition[string]> = {};
+  const handlers: UntypedServiceImplementation = {};
+  for (const [name, method] of Object.entries(definition)) {
+    const { requestDeserialize } = method;
+    checked[name] = { ...method, requestDeserialize: (bytes) => decoded(bytes, requestDeserialize) };
+    // A package names its handlers as the proto file does or in camel case.
+    const key = [name, method.originalName ?? ''].find((one) => implementation[one] !== undefined);
+    if (key === undefined) continue;
+    const handler = implementation[key] as unknown as Handler;
+    const checkedHandler = method.requestStream ? checkedStream(handler) : checkedCall(handler, method.responseStream);
+    handlers[key] = checkedHandler as unknown as UntypedHandleCall;
+  }
+  return { definition: checked, implementation: handlers };
+}
+
+function decoded(bytes: Buffer, decode: (bytes: Buffer) => unknown): unknown {
+  if (bytes.length > standardRequestBytesMax) {
+    const problem = `has ${bytes.length} bytes, at most ${standardRequestBytesMax} are allowed`;
+    return new RefusedRequest(invalidField('request', problem));
+  }
+  try {
+    return decode(bytes);
+  } catch {
+    const message = 'the request is not valid protobuf; use the standard proto files of this service';
+    return new RefusedRequest(new RollcallError('MALFORMED_MESSAGE', message));
+  }
+}
+
+/** One request. */
+function checkedCall(handler: Handler, answersByStream: boolean): Handler {
+  return (call, callback) => {
+    const { request } = call;
+    if (!(request instanceof RefusedRequest)) handler(call, callback);
+    else if (answersByStream) call.emit('error', callStatusOf(request.error));
+    else callback(callStatusOf(request.error));
+  };
+}
+
+/**
+ * Many requests. The packages answer each at once, even if the client does not read. This stops reading from such a
+ * client.
+ */
+function checkedStream(handler: Handler): Handler {
+  return (call, callback) => {
+    handler(call, callback);
+    const listeners = call.listeners('data');
+    call.removeAllListeners('data');
+    let refused = false;
+    call.on('data', (request: unknown) => {
+      if (refused) return;
+      if (request instanceof RefusedRequest) {
+        refused = true;
+        call.emit('error', callStatusOf(request.error));
+        return;
+      }
+      for (const listener of listeners) listener.call(call, request);
+      if (call.writableNeedDrain) call.pause();
+    });
+    call.on('drain', () => call.resume());
+  };
+}

@@ -1,0 +1,18 @@
+import type { IncomingMessage } from 'node:http';
+import { connectionIdOf } from '../../registry/auth/connections.ts';
+import { bearerToken, type Credentials } from '../../registry/auth/credentials.ts';
+import type { Caller } from '../../registry/api/types.ts';
+
+/**
+ * Rejects with UNAUTHENTICATED if neither the connection nor the request has a credential that counts.
+ *
+ * @param token Default: that of the header `Authorization`.
+ */
+export async function callerOf(
+  { headers, socket }: IncomingMessage,
+  credentials: Credentials,
+  token: string | undefined = bearerToken(headers.authorization),
+): Promise<Caller> {
+  const origin = `${socket.remoteAddress}:${socket.remotePort}`;
+  return { ...credentials.identityOf(connectionIdOf(socket), token, await credentials.verify(token)), origin };
+}

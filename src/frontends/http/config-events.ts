@@ -1,0 +1,100 @@
+import type { ConfigApi, ConfigBatch, WatchConfigRequest } from '../../registry/api/config/config-types.ts';
+import { parseWatchConfig } from '../../registry/api/config/parse-config.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import { invalidField } from '../../base/errors.ts';
+import type { TimeSlices } from '../../base/time-slices.ts';
+import { type ApiTypes, messageNamed } from './api-types.ts';
+import { type EventSource, eventText } from './event-streams.ts';
+import { encoded, queried } from './json-api.ts';
+import { jsonText } from './json-pieces.ts';
+
+export interface ConfigEventsOptions {
+  readonly config: Pick<ConfigApi, 'watch'>;
+  readonly slices: TimeSlices;
+  /** As an encoded WatchConfigResponse. */
+  readonly renderBatch: (batch: ConfigBatch) => Uint8Array;
+}
+
+/**
+ * The fields of WatchConfigRequest in a query, such as `prefix=web/`.
+ *
+ * @param lastId Of the last event that the client has, if it comes back: newer than what its query says.
+ */
+export function configWatchQuery(query: URLSearchParams, lastId: string, types: ApiTypes): WatchConfigRequest {
+  const type = messageNamed('WatchConfigRequest', types);
+  const request = parseWatchConfig(encoded(type, queried(type, query), types));
+  if (lastId === '') return request;
+  const [, revision, clusterId] = /^(\d{1,15})-([\da-f]*)$/.exec(lastId) ?? [];
+  if (revision === undefined || clusterId === undefined) {
+    throw invalidField('last-event-id', 'must be the id of an event of this stream');
+  }
+  return { ...request, resumeRevision: Number(revision), clusterId };
+}
+
+/** One watch of keys. The next batch is made once the connection has taken the last one. */
+export class ConfigEvents implements EventSource {
+  readonly #options: ConfigEventsOptions;
+  readonly #types: ApiTypes;
+  readonly #wake: () => void;
+  readonly #stop = new AbortController();
+  readonly #batches: AsyncIterator<ConfigBatch, unknown>;
+  #isAsked = false;
+  /** Gives the next batch, or throws why there is none. */
+  #answer: (() => IteratorResult<ConfigBatch, unknown>) | undefined;
+
+  constructor(
+    options: ConfigEventsOptions,
+    types: ApiTypes,
+    request: WatchConfigRequest,
+    caller: Caller,
+    wake: () => void,
+  ) {
+    this.#options = options;
+    this.#types = types;
+    this.#wake = wake;
+    this.#batches = options.config.watch(request, caller, this.#stop.signal)[Symbol.asyncIterator]();
+  }
+
+  async take(): Promise<string | undefined> {
+    const answer = this.#answer;
+    if (answer === undefined) {
+      this.#ask();
+      return '';
+    }
+    this.#answer = undefined;
+    const { done, value } = answer();
+    return done === true ? undefined : this.#text(value);
+  }
+
+  close(): void {
+    this.#stop.abort();
+    // Otherwise the watch would count against the limit for ever.
+    void this.#batches.return?.();
+  }
+
+  #ask(): void {
+    if (this.#isAsked) return;
+    this.#isAsked = true;
+    const onAnswer = (answer: () => IteratorResult<ConfigBatch, unknown>): void => {
+      this.#isAsked = false;
+      this.#answer = answer;
+      this.#wake();
+    };
+    this.#batches.next().then(
+      (result) => onAnswer(() => result),
+      (error: unknown) =>
+        onAnswer(() => {
+          throw error;
+        }),
+    );
+  }
+
+  async #text(batch: ConfigBatch): Promise<string> {
+    const { header, more, toRevision } = batch;
+    const type = messageNamed('WatchConfigResponse', this.#types);
+    const { registry } = this.#types;
+    const json = await jsonText(type, this.#options.renderBatch(batch), { registry }, this.#options.slices);
+    // Without an id for its first parts, a client that has not got all of them starts again.
+    return eventText(json, more ? {} : { id: `${toRevision}-${header.clusterId}` });
+  }
+}

@@ -1,0 +1,121 @@
+import type { MapArrow } from '../../registry/api/traffic/map-types.ts';
+import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
+import type { TrafficApi } from '../../registry/api/traffic/traffic-types.ts';
+import type { Credentials } from '../../registry/auth/credentials.ts';
+import { type Clock, nextTurn } from '../../base/clock.ts';
+import { callerOf } from './caller-of.ts';
+import type { Route } from '../../daemon/http/routes.ts';
+
+export interface ServiceMetricsOptions {
+  readonly counts: Pick<ServiceCounts, 'of'>;
+  readonly traffic: Pick<TrafficApi, 'getMap'>;
+  readonly credentials: Credentials;
+  readonly clock: Clock;
+}
+
+interface Metric<Row> {
+  readonly name: string;
+  readonly help: string;
+  /** Undefined: it is not known. */
+  readonly valueOf: (row: Row) => number | undefined;
+}
+
+const metrics: readonly Metric<ServiceCount>[] = [
+  {
+    name: 'rollcall_service_instances',
+    help: 'Instances registered.',
+    valueOf: ({ registered }) => registered,
+  },
+  {
+    name: 'rollcall_service_callable_instances',
+    help: 'Instances that can be called.',
+    valueOf: ({ callable }) => callable,
+  },
+  {
+    name: 'rollcall_service_degraded',
+    help: '1 while none is callable, and clients get those that only a failing check keeps out.',
+    valueOf: ({ degraded }) => (degraded ? 1 : 0),
+  },
+];
+
+const arrowMetrics: readonly Metric<MapArrow>[] = [
+  {
+    name: 'rollcall_map_programs',
+    help: 'Programs of the caller that follow the service.',
+    valueOf: ({ programs }) => programs,
+  },
+  {
+    name: 'rollcall_map_calls_per_second',
+    help: 'Calls, as these programs have last reported them.',
+    valueOf: ({ callsPerMinute, reporting }) => (reporting === 0 ? undefined : callsPerMinute / 60),
+  },
+  {
+    name: 'rollcall_map_errors_per_second',
+    help: 'Those of them that have failed.',
+    valueOf: ({ errorsPerMinute, reporting }) => (reporting === 0 ? undefined : errorsPerMinute / 60),
+  },
+  {
+    name: 'rollcall_map_mean_seconds',
+    help: 'Their mean duration.',
+    valueOf: ({ callsPerMinute, meanUs }) => (callsPerMinute === 0 ? undefined : meanUs / 1e6),
+  },
+];
+
+const contentType = 'text/plain; version=0.0.4; charset=utf-8';
+/** Written in one turn of the event loop: about a millisecond. */
+const linesPerPiece = 500;
+
+/** Metrics of the services that the caller may read, and of the calls between them, for Prometheus. */
+export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: ServiceMetricsOptions): Route[] {
+  const services: Route = {
+    path: '/metrics/services',
+    text: 'metrics of services for Prometheus',
+    byAnyName: 'programs',
+    answer: async (request) => {
+      const counted = await counts.of(await callerOf(request, credentials));
+      return { status: 200, contentType, body: textOf(metrics, counted.services, serviceLabels, clock) };
+    },
+  };
+  const map: Route = {
+    path: '/metrics/map',
+    text: 'who calls whom, for Prometheus',
+    answer: async (request) => {
+      const { arrows } = await traffic.getMap({ namespace: '', service: '' }, await callerOf(request, credentials));
+      return { status: 200, contentType, body: textOf(arrowMetrics, arrows, arrowLabels, clock) };
+    },
+  };
+  return [services, map];
+}
+
+function serviceLabels({ namespace, service }: Pick<ServiceCount, 'namespace' | 'service'>): string {
+  return `namespace="${escaped(namespace)}",service="${escaped(service)}"`;
+}
+
+function arrowLabels({ caller, identity, target }: MapArrow): string {
+  const [namespace = '', service = ''] = target.split('/');
+  return `caller="${escaped(caller || identity)}",${serviceLabels({ namespace, service })}`;
+}
+
+async function* textOf<Row>(
+  shown: readonly Metric<Row>[],
+  rows: readonly Row[],
+  labelsOf: (row: Row) => string,
+  clock: Clock,
+): AsyncGenerator<string> {
+  for (const { name, help, valueOf } of shown) {
+    yield `# HELP ${name} ${help}\n# TYPE ${name} gauge\n`;
+    for (let from = 0; from < rows.length; from += linesPerPiece) {
+      const lines = rows.slice(from, from + linesPerPiece).map((row) => {
+        const value = valueOf(row);
+        return value === undefined ? '' : `${name}{${labelsOf(row)}} ${value}\n`;
+      });
+      yield lines.join('');
+      await nextTurn(clock);
+    }
+  }
+}
+
+/** As the text format has the value of a label. */
+function escaped(text: string): string {
+  return text.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));
+}

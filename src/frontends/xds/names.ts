@@ -1,0 +1,35 @@
+import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/api/traffic/service-names.ts';
+
+// Names of resources. Each one says by itself what it stands for, so members need not remember or delete any.
+
+/** Which endpoint of each instance gets the calls: that of `rollcall:///`, that of `client.fetch`, or the first. */
+export type CallKind = 'grpc' | 'http' | '';
+
+export interface NamedCluster extends NamedService {
+  readonly calls: CallKind;
+}
+
+/** Of the listener and the routes that Envoy gets for the services of its bootstrap. */
+export const proxyName = 'rollcall@services';
+
+/** Reads `web`, `shop/web`, `web.service.consul` or `web.shop.svc.cluster.local`, each perhaps with a port. */
+export function serviceOfTarget(target: string): NamedService | undefined {
+  const name = hostOf(target);
+  if (name.includes('/')) return serviceOfPath(name);
+  return serviceOfLabels(name.replace(/\.(?:consul|cluster\.local)$/, '').split('.')) ?? serviceOfPath(name);
+}
+
+export function hostOf(target: string): string {
+  return target.toLowerCase().replace(/:\d+$/, '');
+}
+
+export function clusterName(target: string, calls: Exclude<CallKind, ''>): string {
+  return `${hostOf(target)}@${calls}`;
+}
+
+/** Reads the name of a cluster or of its endpoints: `web@grpc`, `web@http` or `web`. A `#` begins a mere mark. */
+export function clusterOfName(name: string): NamedCluster | undefined {
+  const [, target = '', calls = ''] = /^([^@#]+)(?:@(grpc|http))?(?:#\w+)?$/.exec(name) ?? [];
+  const service = serviceOfTarget(target);
+  return service && { ...service, calls: calls as CallKind };
+}

@@ -1,0 +1,109 @@
+import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import type { Access } from '../../registry/auth/access.ts';
+import type { Identity } from '../../registry/auth/identity.ts';
+import type { MethodName } from '../../registry/auth/permissions.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { quotaKeyOf } from '../../base/limits/shared-quota.ts';
+import type { Registry } from '../../core/state-machine/interfaces.ts';
+import { policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
+import { clusterOf } from './clusters.ts';
+import type { EndpointFeed } from './endpoint-feed.ts';
+import type { Source } from './fields.ts';
+import { listenerOf, routesOf } from './listeners.ts';
+import type { ResourceType } from './messages.ts';
+import { clusterName, clusterOfName, type NamedCluster, proxyName } from './names.ts';
+import type { XdsNode } from './node.ts';
+import type { ResourceReader } from './subscription.ts';
+
+/** What the resources of all streams are made from. */
+export interface ResourceParts {
+  readonly access: Access;
+  readonly feed: EndpointFeed;
+  readonly state: () => Registry;
+}
+
+export interface XdsClient {
+  readonly caller: Identity;
+  readonly method: MethodName;
+  readonly node: XdsNode;
+  readonly source: Source;
+}
+
+/** The resources of one client. Only endpoints say what is registered, so only they need a right. */
+export class ClientResources {
+  readonly #parts: ResourceParts;
+  readonly #client: XdsClient;
+  /** The names of the endpoints that the client follows, by their service as rules name it. */
+  readonly #followed = new Map<string, Set<string>>();
+
+  constructor(parts: ResourceParts, client: XdsClient) {
+    this.#parts = parts;
+    this.#client = client;
+  }
+
+  /** What the client gets if it asks for all of a type. */
+  wildcard(type: ResourceType): string[] {
+    const { listen, services } = this.#client.node;
+    if (type === 'listener') return listen === undefined ? [] : [proxyName];
+    return services.flatMap((target) => [clusterName(target, 'grpc'), clusterName(target, 'http')]);
+  }
+
+  /** The services that the client follows, as `namespace/service`. */
+  get targets(): Iterable<string> {
+    return this.#followed.keys();
+  }
+
+  /** @param target `namespace/service`. */
+  endpointNames(target: string): Iterable<string> {
+    return this.#followed.get(target) ?? [];
+  }
+
+  open(type: ResourceType, name: string, onChange: () => void): ResourceReader {
+    const { node, source } = this.#client;
+    if (type === 'listener') return { read: () => listenerOf(name, node, source) };
+    if (type === 'route') return { read: () => routesOf(name, node) };
+    const cluster = clusterOfName(name);
+    if (cluster === undefined) return { read: () => undefined };
+    if (type === 'endpoint') return this.#endpoints(name, cluster, onChange);
+    return {
+      read: () => {
+        // Also without the right to read the service: otherwise a proxy would call its last endpoints without TLS.
+        const tls = policyOf(this.#parts.state().table(policyTableName), 'tls', cluster)?.policy;
+        return clusterOf({ name, calls: cluster.calls, node, source, tls });
+      },
+    };
+  }
+
+  #endpoints(name: string, cluster: NamedCluster, onChange: () => void): ResourceReader {
+    const { access, feed } = this.#parts;
+    const target = serviceTarget(cluster);
+    const followed = feed.follow(cluster, onChange, quotaKeyOf(this.#client.caller));
+    const names = this.#followed.get(target) ?? new Set();
+    this.#followed.set(target, names.add(name));
+    let checked = { revision: -1, isAllowed: false };
+    return {
+      read: () => {
+        // Each refusal is a line in the audit log.
+        if (checked.revision !== access.revision) checked = { revision: access.revision, isAllowed: this.#may(target) };
+        return checked.isAllowed ? followed.read(this.#client.node) : null;
+      },
+      leave: () => {
+        followed.leave();
+        names.delete(name);
+        if (names.size === 0) this.#followed.delete(target);
+      },
+    };
+  }
+
+  /** Throws RollcallError if this member does not know the rights yet. */
+  #may(target: string): boolean {
+    const { caller, method } = this.#client;
+    try {
+      this.#parts.access.check(method, caller, () => [target]);
+      return true;
+    } catch (error) {
+      if (error instanceof RollcallError && error.reason !== 'NOT_SERVING') return false;
+      throw error;
+    }
+  }
+}

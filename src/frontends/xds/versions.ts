@@ -1,0 +1,55 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import { xdsBounds } from './bounds.ts';
+
+/** The newest state that a client has. Clients accept older ones without a word, so members must not send them. */
+export interface ClientState {
+  /** Of this cluster; 0: none. */
+  revision: number;
+  /** It has resources of another cluster, or of another kind of server. */
+  isForeign: boolean;
+}
+
+/** Makes the versions of responses, and says from those of a client whether this member may answer it. */
+export class Versions {
+  readonly #replica: Pick<Replica, 'clusterId' | 'onReplaced' | 'state'>;
+  readonly #clock: Clock;
+  /** When this member got its state. */
+  #sinceMs: number;
+
+  constructor(replica: Pick<Replica, 'clusterId' | 'onReplaced' | 'state'>, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#sinceMs = clock.monotonicMs();
+    replica.onReplaced(() => (this.#sinceMs = clock.monotonicMs()));
+  }
+
+  get revision(): number {
+    return this.#replica.state.position.revision;
+  }
+
+  get present(): string {
+    return `${this.#replica.clusterId}/${this.revision}`;
+  }
+
+  /** Takes note of a version that a client has brought. */
+  note(client: ClientState, version: string): void {
+    if (version === '') return;
+    const [, clusterId, revision] = /^([0-9a-f]+)\/(\d{1,16})$/.exec(version) ?? [];
+    if (clusterId === this.#replica.clusterId) client.revision = Math.max(client.revision, Number(revision));
+    else client.isForeign = true;
+  }
+
+  /** Why an answer might take instances away from the client; undefined: it would not. */
+  danger({ isForeign, revision }: ClientState): string | undefined {
+    if (revision > this.revision) return `this member has applied revision ${this.revision}, not yet ${revision}`;
+    return isForeign && this.#isNew() ? 'this cluster is new, and waits a minute for services to register' : undefined;
+  }
+
+  #isNew(): boolean {
+    const { position, restored } = this.#replica.state;
+    // Replicated time stands still while nobody writes.
+    const ageMs = position.replicatedTimeMs - (restored?.replicatedTimeMs ?? 0);
+    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < xdsBounds.newClusterMs;
+  }
+}

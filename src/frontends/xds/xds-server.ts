@@ -1,0 +1,159 @@
+import type { ServerDuplexStream } from '@grpc/grpc-js';
+import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
+import type { Follower } from '../../registry/api/traffic/map-types.ts';
+import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-types.ts';
+import type { Access } from '../../registry/auth/access.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { Quotas } from '../../base/limits/shared-quota.ts';
+import { TimeSlices } from '../../base/time-slices.ts';
+import { type CallContext, callerOfStream, openForCaller } from '../grpc/call-context.ts';
+import type { GrpcService } from '../grpc/grpc-service.ts';
+import { bytesService } from '../grpc/method-table.ts';
+import { OpenStreams } from '../grpc/open-streams.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
+import { xdsBounds } from './bounds.ts';
+import { EndpointFeed, type OnLeftOut } from './endpoint-feed.ts';
+import { Pacer } from './pacer.ts';
+import { Versions } from './versions.ts';
+import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
+
+/** Gets what operators must know of xDS. Must not throw. */
+export interface XdsObserver {
+  /** A client has rejected a response, and goes on with what it had. */
+  readonly rejected: StreamParts['onRejected'];
+  /** Clients of xDS do not get this instance. */
+  readonly leftOut: OnLeftOut;
+}
+
+export interface XdsServerOptions {
+  readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
+  readonly view: ClusterView;
+  readonly access: Access;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Undefined: nobody is told. */
+  readonly observer: XdsObserver | undefined;
+}
+
+/** The services, each with what follows `Stream` and `Delta` in the names of its two methods, and with its type. */
+const discoveryServices = [
+  ['discovery.v3.AggregatedDiscoveryService', 'AggregatedResources', undefined],
+  ['cluster.v3.ClusterDiscoveryService', 'Clusters', 'cluster'],
+  ['endpoint.v3.EndpointDiscoveryService', 'Endpoints', 'endpoint'],
+  ['listener.v3.ListenerDiscoveryService', 'Listeners', 'listener'],
+  ['route.v3.RouteDiscoveryService', 'Routes', 'route'],
+] as const;
+const lookEveryMs = 1_000;
+
+/** Serves xDS v3 from the applied state of one member, to Envoy and to gRPC libraries. */
+export class XdsServer implements WatcherSource {
+  readonly #options: XdsServerOptions;
+  readonly #parts: StreamParts;
+  readonly #open: OpenStreams<XdsStream>;
+  #isLooking = false;
+  /** The revisions of rights and policies that the streams know. */
+  #known = { rights: 0, policies: 0 };
+
+  constructor(options: XdsServerOptions, context: CallContext) {
+    const { access, observer = { rejected: () => undefined, leftOut: () => undefined }, replica, view } = options;
+    const { quotas = new Quotas() } = options;
+    this.#options = options;
+    this.#open = new OpenStreams((open) => context.observer.streamsChanged('Xds', open));
+    this.#parts = {
+      access,
+      context,
+      feed: new EndpointFeed(view, observer.leftOut),
+      pacer: new Pacer(context.clock, () => replica.state.position.revision),
+      versions: new Versions(replica, context.clock),
+      state: () => replica.state,
+      assertServing: () => replica.assertServing(),
+      slices: new TimeSlices(context.clock),
+      streams: quotas.create('xds_streams', xdsBounds.streamsMax),
+      subscriptions: quotas.create('xds_resources', xdsBounds.subscriptionsMax),
+      onRejected: observer.rejected,
+      onClosed: (stream) => this.#open.remove(stream),
+    };
+    replica.onApplied(() => this.#applied());
+    replica.onReplaced(() => this.#review());
+  }
+
+  get services(): GrpcService[] {
+    return discoveryServices.map(([service, subject, type], i) => {
+      const fullName = `envoy.service.${service}` as const;
+      const methods = [`Stream${subject}`, `Delta${subject}`].map((method) => {
+        return { method, name: `${fullName}/${method}` as const, isDelta: method.startsWith('Delta'), type };
+      });
+      return {
+        definition: bytesService(fullName, Object.fromEntries(methods.map(({ method }) => [method, 'bidi']))),
+        implementation: Object.fromEntries(methods.map((each) => [each.method, this.#handler(each)])),
+        permissions: Object.fromEntries(methods.map(({ name }) => [name, { on: 'each', verb: 'read' }])),
+        // All of them have the same streams.
+        streams: i === 0 ? [this.#open] : [],
+      };
+    });
+  }
+
+  progressOf(namespace: string, service: string): Watcher[] {
+    const watchers: Watcher[] = [];
+    const target = serviceTarget({ namespace, service });
+    this.#open.forEach((stream) => {
+      const watcher = stream.progressOf(target);
+      if (watcher !== undefined) watchers.push(watcher);
+    });
+    return watchers;
+  }
+
+  followers(): Follower[] {
+    const followers: Follower[][] = [];
+    this.#open.forEach((stream) => followers.push(stream.followers()));
+    return followers.flat();
+  }
+
+  #handler(method: XdsMethod): (call: ServerDuplexStream<Buffer, Buffer>) => void {
+    const { access, replica } = this.#options;
+    const { context } = this.#parts;
+    return (call) =>
+      openForCaller(context, call, () => {
+        const caller = callerOfStream(context, call);
+        replica.assertServing();
+        access.check(method.name, caller);
+        this.#open.add(new XdsStream(call, caller, method, this.#parts));
+        if (!this.#isLooking) this.#lookLater();
+      });
+  }
+
+  #applied(): void {
+    if (this.#open.size === 0) return;
+    const { access, replica } = this.#options;
+    const known = this.#known;
+    const rights = access.revision;
+    const policies = replica.state.table(policyTableName).changedAt('tls');
+    if (rights === known.rights && policies === known.policies) return;
+    this.#known = { rights, policies };
+    this.#review();
+  }
+
+  #review(): void {
+    this.#open.forEach((stream) => stream.review());
+  }
+
+  #look(): void {
+    const { replica } = this.#options;
+    try {
+      replica.assertServing();
+      const trouble = replica.ageMs() > xdsBounds.silentMsMax ? 'this member hears no leader' : undefined;
+      this.#open.forEach((stream) => stream.look(trouble));
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      this.#open.endAll(error);
+    }
+    this.#lookLater();
+  }
+
+  #lookLater(): void {
+    this.#isLooking = this.#open.size > 0;
+    if (this.#isLooking) this.#parts.context.clock.setTimer(lookEveryMs, () => this.#look(), { unref: true });
+  }
+}

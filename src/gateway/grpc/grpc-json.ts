@@ -1,0 +1,112 @@
+import type { FileRegistry } from '@bufbuild/protobuf';
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { must } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import { type GrpcCalls, ResetByInstance } from './grpc-calls.ts';
+import type { HttpCall } from '../http/http-forwarder.ts';
+import type { Prepare } from '../http/instance-answer.ts';
+import { all, JsonCall, type JsonRequest, type JsonService, linesType, type MethodPath } from '../routes/json-call.ts';
+import { Problem } from '../problem.ts';
+import { readBody } from '../http/request-body.ts';
+import { jsonBody } from '../send-json.ts';
+import { ServiceTypes } from './service-types.ts';
+
+/** Calls gRPC services for callers that send JSON. It learns the messages from the services. */
+export class GrpcJson {
+  readonly #clock: Clock;
+  readonly #services: ReadonlyMap<string, JsonService>;
+
+  /**
+   * @param calls By the names of the services.
+   * @param types Of services that need no server reflection.
+   */
+  constructor(calls: ReadonlyMap<string, GrpcCalls>, clock: Clock, types: ReadonlyMap<string, FileRegistry>) {
+    this.#clock = clock;
+    this.#services = new Map(
+      [...calls].map(([name, each]) => [name, { calls: each, types: new ServiceTypes(each, clock, types.get(name)) }]),
+    );
+  }
+
+  /**
+   * Resolves when the call has ended. Rejects with Problem as long as nothing was answered.
+   *
+   * @param answer Sends the message of an answer that is no stream.
+   */
+  async forward(call: HttpCall, answer: (json: Buffer) => void): Promise<void> {
+    const { name, timeoutMs } = call.service;
+    const path = pathIn(call);
+    const body = await readBody(call.request, this.#clock);
+    const end = new AbortController();
+    call.response.once('close', () => end.abort());
+    const late = new Problem(504, `no answer of ${name} within ${timeoutMs} ms`);
+    const timer = this.#clock.setTimer(timeoutMs, () => end.abort(late));
+    const service = must(this.#services.get(name), name);
+    try {
+      const json = new JsonCall(call, service, end.signal);
+      const { body: messages, type } = await json.send(await json.prepare(path, body));
+      if (type === linesType) await sendLines(call.response, messages, end.signal, () => timer.cancel());
+      else answer(must((await all(messages))[0], 'message'));
+    } catch (error) {
+      // There is nobody to tell.
+      if (call.response.destroyed) return;
+      if (end.signal.reason === late) throw late;
+      throw error instanceof ResetByInstance ? new Problem(502, error.message) : error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /**
+   * Returns a function that prepares this call for given instances.
+   *
+   * @throws Problem if no instance could take it
+   */
+  toEach(call: JsonRequest): Prepare {
+    const path = pathIn(call, 'with path=');
+    const service = must(this.#services.get(call.service.name), call.service.name);
+    return async (body, signal) => {
+      const json = new JsonCall(call, service, signal);
+      const message = await json.prepare(path, body);
+      return (endpoint) => json.send(message, endpoint);
+    };
+  }
+}
+/** @throws Problem */
+function pathIn({ path, request, service: { name } }: JsonRequest, before = `to /${name}`): MethodPath {
+  const next = `${name} speaks gRPC: send JSON by POST ${before}/package.Service/Method`;
+  const [, service = '', method = ''] = /^\/([\w.]+)\/(\w+)(?:\?.*)?$/.exec(path) ?? [];
+  if (method === '') throw new Problem(404, next);
+  if (request.method !== 'POST') throw new Problem(405, next, { allow: 'POST' });
+  if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
+    throw new Problem(415, `${next} with the header content-type: application/json`);
+  }
+  return { service, method };
+}
+
+/** Sends each message as it comes. */
+async function sendLines(
+  response: ServerResponse,
+  messages: AsyncIterable<Buffer>,
+  signal: AbortSignal,
+  begun: () => void,
+): Promise<void> {
+  const begin = (): void => {
+    begun();
+    if (!response.headersSent) response.writeHead(200, { 'content-type': linesType });
+  };
+  try {
+    for await (const message of messages) {
+      begin();
+      if (!response.write(message)) await once(response, 'drain', { signal });
+    }
+  } catch (error) {
+    if (!response.headersSent || !(error instanceof Problem) || response.destroyed) throw error;
+    // The caller must not take it for the end: a last line says why, and the answer stays incomplete.
+    const { message: detail, more, status } = error;
+    response.write(jsonBody({ problem: { status, detail, ...more } }), () => response.destroy());
+    return;
+  }
+  begin();
+  response.end();
+}

@@ -1,0 +1,133 @@
+import type { OutgoingHttpHeaders } from 'node:http';
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { httpStatuses } from '../../base/net/http-statuses.ts';
+import type { CallRecord } from '../telemetry/call-record.ts';
+import type { GatewayServer } from '../listener/gateway-server.ts';
+import { type GrpcAnswer, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
+import { statusIn, statusTrailers } from './grpc-status.ts';
+import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from '../headers.ts';
+import type { Problem } from '../problem.ts';
+
+/** In which callers name the service; without it, the authority does. */
+export const serviceKey = 'rollcall-service';
+
+const { NGHTTP2_INTERNAL_ERROR } = constants;
+
+/** Replaced, or for the gateway alone. */
+const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, fromGatewayHeader, serviceKey];
+
+export interface GrpcProxyOptions {
+  /** Knows callers and services. */
+  readonly server: GatewayServer;
+  readonly calls: ReadonlyMap<string, GrpcCalls>;
+  readonly pseudonym: string;
+}
+
+/** Passes gRPC calls on to instances, and answers back. Messages are not looked at. */
+export class GrpcProxy {
+  readonly #options: GrpcProxyOptions;
+
+  constructor(options: GrpcProxyOptions) {
+    this.#options = options;
+  }
+
+  async answer(caller: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): Promise<void> {
+    const { server } = this.#options;
+    const report = server.recordOf({ method: 'POST', url: headers[':path'], headers });
+    const left = new AbortController();
+    const closed = new Promise<void>((resolve) => caller.once('close', resolve));
+    void closed.then(() => left.abort());
+    let answer: GrpcAnswer | undefined;
+    try {
+      const calls = this.#admit(headers, report);
+      const call = {
+        headers: { ...this.#headersFor(headers, raw, caller), ...report.span?.headers() },
+        span: report.span,
+        body: caller,
+        signal: left.signal,
+        wish: reachOf(headers),
+      };
+      answer = await calls.begin(call);
+      passOn(answer, caller);
+    } catch (error) {
+      if (error instanceof ResetByInstance) caller.close(error.code || NGHTTP2_INTERNAL_ERROR);
+      else refuse(caller, report.refuse(server.problemOf(error)));
+    }
+    await closed;
+    const { problem } = report;
+    const code = statusIn(problem ? statusTrailers(problem) : (answer?.trailers ?? {}))?.code ?? 'CANCELLED';
+    report.end(problem?.status ?? httpStatuses[code], code);
+  }
+
+  /** @throws Problem */
+  #admit(headers: IncomingHttpHeaders, report: CallRecord): GrpcCalls {
+    const { calls, server } = this.#options;
+    report.admit(server.callerOf({ headers }));
+    const { ':authority': authority = '' } = headers;
+    const named = headers[fromGatewayHeader] ?? headers[serviceKey];
+    // Some clients add a port to any authority.
+    const name = typeof named === 'string' ? named : authority.replace(/:\d+$/, '');
+    server.serviceOf(name, report);
+    const found = calls.get(name);
+    if (found === undefined) throw new Error(`${name} is served, but not over gRPC`);
+    return found;
+  }
+
+  #headersFor(
+    headers: IncomingHttpHeaders,
+    raw: readonly string[],
+    { session }: ServerHttp2Stream,
+  ): OutgoingHttpHeaders {
+    const metadata = metadataOf(headers, raw);
+    for (const name of own) delete metadata[name];
+    // Services use it to tell whether the caller understands trailers.
+    for (const name of hopByHop) if (name !== 'te') delete metadata[name];
+    const { via, 'x-forwarded-for': before } = headers;
+    const join = (...parts: readonly (string | string[] | undefined)[]): string =>
+      parts.flatMap((part) => part ?? []).join(', ');
+    return {
+      ...metadata,
+      via: join(via, `2 ${this.#options.pseudonym}`),
+      'x-forwarded-for': join(before, session?.socket.remoteAddress),
+    };
+  }
+}
+
+function passOn(answer: GrpcAnswer, caller: ServerHttp2Stream): void {
+  if (caller.destroyed) return;
+  const { headers = {}, stream, trailers } = answer;
+  // The service says itself whether there is a date.
+  const own = { sendDate: false };
+  if (trailers === headers) {
+    caller.respond(headers, { ...own, endStream: true });
+    caller.resume();
+    return;
+  }
+  caller.respond(headers, { ...own, waitForTrailers: true });
+  const end = (): void => {
+    if (caller.destroyed) return;
+    if (answer.trailers === undefined) caller.close(stream.rstCode || NGHTTP2_INTERNAL_ERROR);
+    else caller.sendTrailers(answer.trailers);
+  };
+  caller.once('wantTrailers', () => {
+    if (answer.trailers === undefined) void answer.ended.then(end);
+    else end();
+  });
+  void answer.ended.then(() => {
+    // What the caller still sends would keep its stream open.
+    caller.resume();
+    if (answer.trailers !== undefined) return;
+    if (answer.isLost) {
+      answer.trailers = statusTrailers({ status: 503, message: 'the connection to the instance broke off' });
+      caller.end();
+    } else end();
+  });
+  stream.pipe(caller);
+}
+
+function refuse(caller: ServerHttp2Stream, problem: Problem): void {
+  if (caller.destroyed) return;
+  const headers = { ':status': 200, 'content-type': 'application/grpc', ...statusTrailers(problem) };
+  caller.respond(headers, { endStream: true });
+  caller.resume();
+}

@@ -1,0 +1,93 @@
+import type { OutgoingHttpHeaders } from 'node:http';
+import { type GrpcCode, httpStatuses } from '../../base/net/http-statuses.ts';
+import { shortened } from '../../base/encoding/rpc-status.ts';
+import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
+
+/** By their numbers. */
+const codes = Object.keys(httpStatuses) as GrpcCode[];
+
+const unitsMax = 1_024;
+/** Of a problem of the gateway itself. */
+const codeOf: Readonly<Record<number, GrpcCode>> = {
+  400: 'INVALID_ARGUMENT',
+  401: 'UNAUTHENTICATED',
+  403: 'PERMISSION_DENIED',
+  404: 'NOT_FOUND',
+  409: 'ABORTED',
+  429: 'RESOURCE_EXHAUSTED',
+  499: 'CANCELLED',
+  500: 'INTERNAL',
+  502: 'UNAVAILABLE',
+  503: 'UNAVAILABLE',
+  504: 'DEADLINE_EXCEEDED',
+  508: 'FAILED_PRECONDITION',
+};
+
+export interface GrpcStatus {
+  readonly code: GrpcCode;
+  readonly message: string;
+  /** An encoded google.rpc.Status; undefined: the service sent no details. */
+  readonly details: Buffer | undefined;
+}
+
+/** The status in the last headers of an answer; undefined if there is none. */
+export function statusIn(trailers: OutgoingHttpHeaders): GrpcStatus | undefined {
+  const { 'grpc-message': message = '', 'grpc-status': number, 'grpc-status-details-bin': details } = trailers;
+  if (number === undefined) return undefined;
+  return {
+    code: codes[Number(number)] ?? 'UNKNOWN',
+    message: decoded(String(message)),
+    details: details === undefined ? undefined : Buffer.from(String(details), 'base64'),
+  };
+}
+
+export interface StatusDetail {
+  /** URL of the type of a google.protobuf.Any. */
+  readonly type: string;
+  readonly value: Buffer;
+}
+
+/** What an encoded google.rpc.Status says beside code and message. */
+export function detailsIn(status: Buffer | undefined): readonly StatusDetail[] {
+  const details: StatusDetail[] = [];
+  try {
+    const reader = new WireReader(status ?? Buffer.alloc(0));
+    while (reader.next()) {
+      if (reader.field !== 3) {
+        reader.skip();
+        continue;
+      }
+      const any = reader.message();
+      let type = '';
+      let value = Buffer.alloc(0);
+      while (any.next()) {
+        if (any.field === 1) type = any.string();
+        else if (any.field === 2) value = Buffer.from(any.bytes());
+        else any.skip();
+      }
+      details.push({ type, value });
+    }
+  } catch (error) {
+    // Some services send something else by this name.
+    if (!(error instanceof WireError)) throw error;
+  }
+  return details;
+}
+
+/** Tells a problem of the gateway as a service tells its own. */
+export function statusTrailers({ message, status }: { readonly message: string; readonly status: number }): {
+  readonly 'grpc-status': string;
+  readonly 'grpc-message': string;
+} {
+  const number = codes.indexOf(codeOf[status] ?? 'UNKNOWN');
+  return { 'grpc-status': `${number}`, 'grpc-message': encodeURI(shortened(message, unitsMax)) };
+}
+
+/** Some services do not encode their messages. */
+function decoded(message: string): string {
+  try {
+    return decodeURIComponent(message);
+  } catch {
+    return message;
+  }
+}

@@ -1,0 +1,190 @@
+import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { Dispatcher } from 'undici';
+import { isIdempotent, isUnavailable } from '../../base/balance/retries.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
+import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
+import { endToEnd, type Headers } from '../headers.ts';
+import type { HttpCall } from './http-forwarder.ts';
+import { endConnectionAfter } from './last-answer.ts';
+import { throughGateway } from './location.ts';
+import { InstanceProblem, lateError, type Problem } from '../problem.ts';
+
+/** `stale`: the instance has closed an idle connection while the call was on its way, which says nothing about it. */
+export type Outcome = 'answered' | 'again' | 'stale';
+
+export interface AttemptOptions {
+  readonly call: HttpCall;
+  readonly server: PickedEndpoint;
+  /** The headers that it gets. */
+  readonly sent: Headers;
+  readonly clock: Clock;
+  /** Asked last, because it takes a retry out of the budget. */
+  readonly mayRetry: (why: string) => boolean;
+  /** Whether the call that begins now has a new connection. */
+  readonly takeNew: () => boolean;
+  readonly resolve: (outcome: Outcome) => void;
+  readonly reject: (problem: Problem) => void;
+}
+
+/** One call to one instance. */
+export class Attempt implements Dispatcher.DispatchHandler {
+  readonly #options: AttemptOptions;
+  #late: Timer | undefined;
+  /** Undefined: there was no connection yet. */
+  #upstream: Dispatcher.DispatchController | undefined;
+  #isReused = false;
+  #isLate = false;
+  /** Undefined: no answer is on its way to the caller. */
+  #failed: boolean | undefined;
+  #erred = false;
+  #hasBody = false;
+  #isOver = false;
+
+  constructor(options: AttemptOptions) {
+    this.#options = options;
+    this.awaitInstance();
+    options.call.response.on('close', this.#closed);
+    options.server.cut?.addEventListener('abort', this.#cut);
+  }
+
+  /** The instance has its whole time from now on, unless it has begun its answer. */
+  awaitInstance(): void {
+    if (this.#failed !== undefined || this.#isOver) return;
+    const { call, clock } = this.#options;
+    this.#late?.cancel();
+    this.#late = clock.setTimer(call.service.timeoutMs, () => {
+      this.#isLate = true;
+      this.#abort(lateError());
+    });
+  }
+
+  /** The caller may take as long as it likes to send its body, and the instance can do nothing about it. */
+  awaitCaller(): void {
+    this.#late?.cancel();
+  }
+
+  onRequestStart(upstream: Dispatcher.DispatchController): void {
+    this.#upstream = upstream;
+    this.#isReused = !this.#options.takeNew();
+    if (this.#isOver) upstream.abort(new Error('too late'));
+  }
+
+  onResponseStart(
+    _upstream: Dispatcher.DispatchController,
+    status: number,
+    headers: IncomingHttpHeaders,
+    text?: string,
+  ): void {
+    // The answer itself is still to come.
+    if (status < 200) return;
+    this.#late?.cancel();
+    const { call, clock, mayRetry, resolve } = this.#options;
+    const { request, response } = call;
+    const failed = isUnavailable(status);
+    if (failed && this.#mayRepeat() && mayRetry(`${status}`)) {
+      this.#end(true);
+      resolve('again');
+      return;
+    }
+    this.#failed = failed;
+    this.#erred = status >= 500;
+    const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
+    if (isLast) endConnectionAfter({ request, response, clock });
+    // HTTP/2 has no text beside the status.
+    response.writeHead(status, request.httpVersionMajor === 1 ? text : undefined, this.#answerHeaders(headers));
+    // Most bodies come with their head, and one write costs less than two. But a stream may say nothing for a while.
+    setImmediate(() => {
+      if (!this.#hasBody && !response.writableEnded) response.flushHeaders();
+    });
+  }
+
+  /** The gateway of another cluster has repeated it already: otherwise three attempts would become nine. */
+  #mayRepeat(): boolean {
+    const { call, server } = this.#options;
+    return server.protocol !== gatewayProtocol && isRepeatable(call.request);
+  }
+
+  #answerHeaders(given: IncomingHttpHeaders): Headers {
+    const { call, sent } = this.#options;
+    const headers = endToEnd(given);
+    const { location, vary } = headers;
+    if (typeof location === 'string') headers['location'] = throughGateway(location, sent, call.isServed);
+    // That of the gateway would be replaced.
+    if (vary !== undefined) headers['vary'] = [vary, call.response.getHeader('vary') ?? []].flat().join(', ');
+    return headers;
+  }
+
+  onResponseData(upstream: Dispatcher.DispatchController, part: Buffer): void {
+    // The rest of an answer that nobody gets may have no end.
+    if (this.#isOver) return upstream.abort(new Error('not wanted'));
+    const { response } = this.#options.call;
+    this.#hasBody = true;
+    if (response.write(part)) return;
+    upstream.pause();
+    response.once('drain', () => upstream.resume());
+  }
+
+  onResponseEnd(_upstream: Dispatcher.DispatchController, trailers: IncomingHttpHeaders): void {
+    if (this.#isOver) return;
+    const { response } = this.#options.call;
+    if (Object.keys(trailers).length > 0) response.addTrailers(trailers as OutgoingHttpHeaders);
+    response.end();
+  }
+
+  onResponseError(_upstream: Dispatcher.DispatchController | undefined, error: Error): void {
+    if (this.#isOver) return;
+    const { call, mayRetry, reject, resolve, server } = this.#options;
+    const { request, response, service } = call;
+    if (this.#failed !== undefined) {
+      // Cut off: the caller must not take it for the end.
+      response.destroy();
+      return;
+    }
+    const hasLeft = response.destroyed;
+    const isStale = this.#isReused && !this.#isLate && isRepeatable(request);
+    this.#end(!hasLeft && !isStale);
+    if (hasLeft) resolve('answered');
+    else if (isStale) resolve('stale');
+    else {
+      const problem = new InstanceProblem(this.#isLate ? 504 : 502, service.name, server, error);
+      if ((this.#upstream === undefined || this.#mayRepeat()) && mayRetry(problem.code)) resolve('again');
+      else reject(problem);
+    }
+  }
+
+  readonly #closed = (): void => {
+    if (!this.#options.call.response.writableFinished) this.#abort(new Error('the caller has left'));
+    if (this.#failed === undefined) return;
+    this.#end(this.#failed);
+    this.#options.resolve('answered');
+  };
+
+  readonly #cut = (): void => {
+    this.#isLate = true;
+    if (this.#failed === undefined) this.#abort(this.#options.server.cut?.reason as Error);
+  };
+
+  #abort(error: Error): void {
+    if (this.#upstream === undefined) this.onResponseError(undefined, error);
+    else this.#upstream.abort(error);
+  }
+
+  #end(failed: boolean): void {
+    this.#isOver = true;
+    this.#late?.cancel();
+    this.#options.call.response.off('close', this.#closed);
+    this.#options.server.cut?.removeEventListener('abort', this.#cut);
+    this.#options.server.done({ failed, erred: this.#erred });
+  }
+}
+
+/** Another instance may get the call even if this one has read it. */
+function isRepeatable(request: IncomingMessage): boolean {
+  const { headers, method = 'GET' } = request;
+  return !hasBody(request) && isIdempotent(method, headers['idempotency-key'] !== undefined);
+}
+
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0';
+}

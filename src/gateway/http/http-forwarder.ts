@@ -1,0 +1,132 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Readable } from 'node:stream';
+import { Agent, buildConnector } from 'undici';
+import type { RetryBudget } from '../../base/balance/retries.ts';
+import type { CallSpan } from '../../base/call-span.ts';
+import type { Clock } from '../../base/clock.ts';
+import { Attempts, type Picking } from '../../client/resolve/attempts.ts';
+import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
+import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
+import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
+import { formatHostPort } from '../../daemon/config/config-fields.ts';
+import type { FarLegOf } from '../far-gateways.ts';
+import { type Forwarded, headersFor, reachOf } from '../headers.ts';
+import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
+
+/** A service that the gateway calls. */
+export interface CalledService {
+  readonly name: string;
+  readonly resolver: Pick<ServiceResolver, 'ageMs' | 'avoided'> & Picking;
+  /** Default: there is no gateway of another cluster. */
+  readonly legOf?: FarLegOf;
+  readonly budget: RetryBudget;
+  /** How long an instance may take to begin its answer, ms. */
+  readonly timeoutMs: number;
+}
+
+/** One call of a caller, and where it goes. */
+export interface HttpCall extends Forwarded {
+  readonly service: CalledService;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  /** With the query. */
+  readonly path: string;
+  /** Whether the gateway serves a service of this name. */
+  readonly isServed: (service: string) => boolean;
+  readonly span?: CallSpan | undefined;
+}
+
+/** Sends HTTP calls to instances, and answers back. Bodies are passed on as they come, in both directions. */
+export class HttpForwarder {
+  readonly #clock: Clock;
+  /** By the authority that they trust; '': those of Node. */
+  readonly #agents = new Map<string, Agent>();
+  /** The call that begins next has a new connection. */
+  #isNew = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Resolves when the call has ended. Rejects with Problem as long as nothing was answered. */
+  async forward(call: HttpCall): Promise<void> {
+    const { budget, resolver } = call.service;
+    const attempts = new Attempts(resolver, budget, reachOf(call.request.headers), call.span);
+    const mayRetry = (why: string): boolean => attempts.takeRetry(why);
+    for (;;) {
+      const server = attempts.next();
+      const outcome = await this.#attempt(call, server, mayRetry);
+      if (outcome === 'answered') return;
+      if (outcome === 'stale') attempts.forget(server);
+    }
+  }
+
+  close(): void {
+    for (const agent of this.#agents.values()) void agent.destroy();
+  }
+
+  #agentFor(ca = ''): Agent {
+    const known = this.#agents.get(ca);
+    if (known !== undefined) return known;
+    const connector: typeof buildConnector = (options) => buildConnector(ca === '' ? options : { ...options, ca });
+    // A call of `node:http` would take far more processor time. Attempts have a timer of their own, and bodies none.
+    const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, {
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    });
+    this.#agents.set(
+      ca,
+      agent.on('connect', () => (this.#isNew = true)),
+    );
+    return agent;
+  }
+
+  #attempt(call: HttpCall, server: PickedEndpoint, mayRetry: (why: string) => boolean): Promise<Outcome> {
+    const { path, request } = call;
+    const { method = 'GET' } = request;
+    const { address: host, port, protocol } = server;
+    const leg = call.service.legOf?.(server, call.service.name);
+    const headers = leg
+      ? { ...headersFor(request, server, { ...call, host: '' }), ...leg.headers }
+      : headersFor(request, server, call);
+    const origin = `${protocol === 'https' || leg ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
+    return new Promise((resolve, reject) => {
+      const attempt = new Attempt({
+        call,
+        server,
+        sent: headers,
+        clock: this.#clock,
+        mayRetry,
+        takeNew: this.#takeNew,
+        resolve,
+        reject,
+      });
+      const body = hasBody(request) ? bodyOf(request, attempt) : null;
+      // Undici takes iterables as well, which its types leave out.
+      this.#agentFor(leg?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
+    });
+  }
+
+  /** Whether the call that begins now has a new connection: that is made for it, and it begins at once. */
+  readonly #takeNew = (): boolean => {
+    const isNew = this.#isNew;
+    this.#isNew = false;
+    return isNew;
+  };
+}
+
+/** It is read when there is a connection. Otherwise it could not go to another instance. */
+async function* bodyOf(request: IncomingMessage, attempt: Attempt): AsyncIterable<Buffer> {
+  try {
+    attempt.awaitCaller();
+    for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      attempt.awaitInstance();
+      yield part;
+      attempt.awaitCaller();
+    }
+    attempt.awaitInstance();
+  } finally {
+    // The instance may have answered before it had all, and the next call comes behind the rest.
+    request.resume();
+  }
+}

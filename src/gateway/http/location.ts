@@ -1,0 +1,34 @@
+import type { Headers } from '../headers.ts';
+
+/**
+ * Where an instance sends the caller, as an address that leads there through the gateway.
+ *
+ * @param sent What the instance got.
+ * @param isServed Whether the gateway serves a service of this name.
+ */
+export function throughGateway(location: string, sent: Headers, isServed: (service: string) => boolean): string {
+  const path = pathAt(location, String(sent['host']));
+  if (path === undefined) return location;
+  const prefix = String(sent['x-forwarded-prefix']);
+  const [, outside = ''] = /^(.*?)(?:\/service)?\/[^/]*$/.exec(prefix) ?? [];
+  // Some programs add the prefix by themselves, and some lead to other services.
+  const [, name = ''] =
+    /^\/(?:service\/)?([^/?#]*)/.exec(path.startsWith(`${outside}/`) ? path.slice(outside.length) : '') ?? [];
+  return isServed(decoded(name)) ? path : prefix + path;
+}
+
+/** Undefined: it leads to another server, or is relative to the path of the call. */
+function pathAt(location: string, host: string): string | undefined {
+  if (/^\/(?!\/)/.test(location)) return location;
+  if (!/^https?:/i.test(location) || !URL.canParse(location)) return undefined;
+  const { hash, host: named, pathname, protocol, search } = new URL(location);
+  return named === new URL(`${protocol}//${host}`).host ? pathname + search + hash : undefined;
+}
+
+function decoded(name: string): string {
+  try {
+    return decodeURIComponent(name);
+  } catch {
+    return name;
+  }
+}

@@ -1,0 +1,139 @@
+import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request as sendPlainly } from 'node:http';
+import { request as sendSecurely } from 'node:https';
+import type { Duplex } from 'node:stream';
+import { isIdempotent } from '../../base/balance/retries.ts';
+import type { Clock } from '../../base/clock.ts';
+import { Attempts } from '../../client/resolve/attempts.ts';
+import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
+import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
+import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
+import { whenConnected } from '../connected.ts';
+import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
+import type { CalledService } from './http-forwarder.ts';
+import { InstanceProblem, lateError, Problem } from '../problem.ts';
+import { bodyBounds } from './request-body.ts';
+
+/** A caller that wants to speak another protocol on its connection, such as WebSocket. */
+export interface UpgradeCall extends Forwarded {
+  readonly service: CalledService;
+  readonly request: IncomingMessage;
+  readonly socket: Duplex;
+  /** What the caller has sent behind the head of its request. */
+  readonly head: Buffer;
+  readonly path: string;
+  readonly clock: Clock;
+}
+
+/** Why an instance has not answered. */
+interface Miss {
+  readonly error: Error;
+  readonly isLate: boolean;
+  readonly wasSent: boolean;
+}
+
+/**
+ * Connects a caller with an instance until either ends, and resolves with the status that the instance has answered.
+ * Rejects with Problem as long as nothing was answered.
+ */
+export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
+  const { budget, name, resolver } = call.service;
+  const { method = 'GET' } = call.request;
+  const body = await bodyOf(call);
+  const attempts = new Attempts(resolver, budget, reachOf(call.request.headers));
+  for (;;) {
+    const server = attempts.next();
+    const result = await attempt(call, server, body);
+    server.done({ failed: typeof result !== 'number' });
+    if (typeof result === 'number') return result;
+    const { error, isLate, wasSent } = result;
+    const isRepeatable =
+      !wasSent || (server.protocol !== gatewayProtocol && body.length === 0 && isIdempotent(method, false));
+    const problem = new InstanceProblem(isLate ? 504 : 502, name, server, error);
+    if (!isRepeatable || !attempts.takeRetry(problem.code)) throw problem;
+  }
+}
+
+/** The body of the request, such as the command that Docker is to connect with. The other protocol begins behind it. */
+async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
+  const length = Number(request.headers['content-length'] ?? 0);
+  const { bytesMax } = bodyBounds;
+  if (length > bytesMax) throw new Problem(413, `a call that changes the protocol has at most ${bytesMax} bytes`);
+  if (head.length > 0) socket.unshift(head);
+  const parts: Buffer[] = [];
+  let left = length;
+  while (left > 0) {
+    const part = socket.read(Math.min(left, socket.readableLength)) as Buffer | null;
+    if (part === null) {
+      await new Promise((resolve) => socket.once('readable', resolve).once('end', resolve).once('close', resolve));
+      if (socket.destroyed || socket.readableEnded)
+        throw new Problem(400, 'the caller left before the end of the body');
+      continue;
+    }
+    parts.push(part);
+    left -= part.length;
+  }
+  return Buffer.concat(parts);
+}
+
+/** Resolves with the status of the answer when the connection has ended. */
+function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
+  const { clock, path, request, service, socket } = call;
+  const { method, headers: asked } = request;
+  const leg = service.legOf?.(server, service.name);
+  const own = { ...headersFor(request, server, leg ? { ...call, host: '' } : call), ...leg?.headers };
+  const headers = { ...own, connection: 'Upgrade', upgrade: asked.upgrade ?? '' };
+  const { address: host, port, protocol } = server;
+  const send = protocol === 'https' || leg ? sendSecurely : sendPlainly;
+  return new Promise((resolve) => {
+    const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
+    const upstream = send({ ...options, ...(leg?.ca && { ca: leg.ca }), maxHeaderSize: answerHeadBytesMax });
+    let [wasSent, isLate] = [false, false];
+    whenConnected(upstream, clock, () => {
+      wasSent = true;
+      upstream.setTimeout(service.timeoutMs).end(body);
+    });
+    const left = (): void => void upstream.destroy();
+    socket.once('close', left);
+    upstream.once('timeout', () => {
+      isLate = true;
+      upstream.destroy(lateError());
+    });
+    upstream.once('error', (error) => {
+      socket.off('close', left);
+      resolve(socket.destroyed ? 499 : { error, isLate, wasSent });
+    });
+    answerBack(upstream, socket, resolve);
+  });
+}
+
+function answerBack(upstream: ClientRequest, socket: Duplex, ended: (status: number) => void): void {
+  upstream.once('upgrade', (answer, far, farHead) => {
+    far.setTimeout(0);
+    socket.write(statusAndHeaders(answer, { connection: 'Upgrade', upgrade: answer.headers.upgrade }), 'latin1');
+    socket.write(farHead);
+    connect(socket, far, () => ended(101));
+  });
+  // The instance does not want to; its answer says why.
+  upstream.once('response', (answer) => {
+    upstream.setTimeout(0);
+    socket.write(statusAndHeaders(answer, { connection: 'close' }), 'latin1');
+    answer.pipe(socket);
+    socket.once('close', () => ended(answer.statusCode ?? 502));
+  });
+}
+
+function statusAndHeaders(answer: IncomingMessage, own: OutgoingHttpHeaders): string {
+  const { statusCode = 502, statusMessage = '' } = answer;
+  const lines = Object.entries({ ...endToEnd(answer.headers), ...own }).flatMap(([name, value]) =>
+    [value ?? []].flat().map((each) => `${name}: ${each}`),
+  );
+  return [`HTTP/1.1 ${statusCode} ${statusMessage}`, ...lines, '', ''].join('\r\n');
+}
+
+/** Whatever ends one side ends the other. */
+function connect(near: Duplex, far: Duplex, closed: () => void): void {
+  near.pipe(far).pipe(near);
+  near.once('error', () => far.destroy()).once('close', () => far.destroy());
+  far.once('error', () => near.destroy()).once('close', () => near.destroy());
+  near.once('close', closed);
+}

@@ -1,0 +1,248 @@
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from 'node:http';
+import type { Duplex } from 'node:stream';
+import { must } from '../../base/assert.ts';
+import { httpStatuses } from '../../base/net/http-statuses.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { Network } from '../../daemon/net/targets.ts';
+import type { Caller, KnownCallers, RateLimit } from '../known-callers.ts';
+import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts';
+import { admitPage } from './cors.ts';
+import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
+import { type CalledService, type HttpCall, HttpForwarder } from '../http/http-forwarder.ts';
+import { endConnectionAfter } from '../http/last-answer.ts';
+import { headWithoutOffer, isMereOffer } from '../http/offered-upgrade.ts';
+import { Problem, problemOfRegistry } from '../problem.ts';
+import { jsonBody, send, sendProblem } from '../send-json.ts';
+import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
+import { UnreadAnswers } from '../http/unread-answers.ts';
+import { forwardUpgrade } from '../http/upgrade-forwarder.ts';
+
+/** A service of the configuration. */
+export interface ServedService extends CalledService {
+  readonly gate: RateLimit;
+  /** What its instances get as `Host`; '': their address. */
+  readonly host: string;
+}
+
+export interface PlainCall {
+  readonly route: PlainRoute;
+  readonly query: URLSearchParams;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  /**
+   * Says which service the call is about.
+   *
+   * @throws Problem if the gateway does not serve it, or not so often
+   */
+  readonly enter: (service: string) => void;
+  readonly describeFailure: CallRecord['describeFailure'];
+  /** What calls of this service need for their headers. */
+  readonly forwarded: (service: string) => Forwarded & Pick<HttpCall, 'isServed'>;
+}
+
+export interface PlainAnswer {
+  readonly status: number;
+  /** May hold numbers of `parseExactly`. */
+  readonly json: unknown;
+}
+
+/** The answer is that of an instance. */
+export interface PlainForward {
+  readonly service: string;
+  readonly resolver: CalledService['resolver'];
+  readonly path: string;
+}
+
+export interface GatewayServerOptions extends CallRecordOptions {
+  readonly services: ReadonlyMap<string, ServedService>;
+  readonly callers: KnownCallers;
+  /** Answers the routes of the gateway itself. Rejects with Problem or ClientError. */
+  readonly answerPlain: (call: PlainCall) => Promise<PlainAnswer | PlainForward>;
+  /** Calls a service that speaks gRPC alone. Rejects as `answerPlain` does. */
+  readonly forwardJson: (call: HttpCall, answer: (json: Buffer) => void) => Promise<void>;
+  /** Name of this gateway in `Via`. */
+  readonly pseudonym: string;
+  readonly isSecure: boolean;
+  readonly trustedProxies: readonly Network[];
+  /** Of pages that may call. */
+  readonly allowedOrigins: readonly string[];
+  /** An error that nobody expected. */
+  readonly onFault: (error: unknown) => void;
+}
+
+/** What callers can make the gateway hold. */
+export const gatewayBounds = {
+  headerBytesMax: 32 * 1024,
+  /** From the first byte of a request to its last header. */
+  headersMsMax: 10_000,
+  /** Load balancers close idle connections after 60 s, and must be the first to do so. */
+  keepAliveMs: 75_000,
+  connectionsMax: 10_000,
+  /** Silence on a connection before TCP asks whether the caller is still there. */
+  silentMsMax: 30_000,
+} as const;
+
+/** Answers calls over HTTP/1.1. */
+export class GatewayServer {
+  readonly server: Server;
+  readonly #options: GatewayServerOptions;
+  readonly #forwarder: HttpForwarder;
+  readonly #unread: UnreadAnswers;
+  /** Reads requests from a connection. */
+  readonly #serve: ReturnType<Server['listeners']>[number];
+
+  constructor(options: GatewayServerOptions) {
+    this.#options = options;
+    this.#forwarder = new HttpForwarder(options.clock);
+    this.#unread = new UnreadAnswers(options.clock);
+    const { connectionsMax, headerBytesMax, headersMsMax, keepAliveMs, silentMsMax } = gatewayBounds;
+    this.server = createServer({
+      maxHeaderSize: headerBytesMax,
+      headersTimeout: headersMsMax,
+      connectionsCheckingInterval: headersMsMax,
+      keepAliveTimeout: keepAliveMs,
+      // Bodies may take as long as they like.
+      requestTimeout: 0,
+      keepAlive: true,
+      keepAliveInitialDelay: silentMsMax,
+    });
+    this.server.maxConnections = connectionsMax;
+    this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that takes connections');
+    this.server.on('request', (request, response) => void this.#answer(request, response));
+    this.server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
+  }
+
+  close(): void {
+    this.#forwarder.close();
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const report = this.recordOf(request);
+    const { allowedOrigins, clock } = this.#options;
+    try {
+      if (admitPage(request, response, allowedOrigins)) return report.end(response.statusCode);
+      const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
+      report.admit(this.callerOf(request));
+      if ('route' in target) {
+        await this.#answerPlain({ ...target, request, response }, report);
+      } else {
+        const service = this.serviceOf(target.service, report);
+        await this.#forward({ ...this.#forwarded(target), service, request, response, span: report.span });
+      }
+    } catch (error) {
+      const problem = report.refuse(this.problemOf(error));
+      endConnectionAfter({ request, response, clock });
+      sendProblem(response, problem);
+    }
+    // A caller that leaves before its answer begins has got none.
+    report.end(response.headersSent ? response.statusCode : httpStatuses.CANCELLED);
+  }
+
+  async #answerPlain(
+    call: Omit<PlainCall, 'describeFailure' | 'enter' | 'forwarded'>,
+    report: CallRecord,
+  ): Promise<void> {
+    const { request, response } = call;
+    // A service whose name is that of a plain route is there as well.
+    const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
+    const enter = (service: string): void => void this.serviceOf(service, report);
+    const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
+    const answer = await this.#options.answerPlain({ ...call, describeFailure, enter, forwarded });
+    if ('json' in answer) {
+      this.#send(response, answer.status, jsonBody(answer.json));
+      return;
+    }
+    const { path, resolver } = answer;
+    const service = { ...must(this.#options.services.get(answer.service), answer.service), resolver };
+    await this.#forward({ ...forwarded(answer.service), path, service, request, response, span: report.span });
+  }
+
+  #forward(call: HttpCall): Promise<void> {
+    if (!speaksGrpcAlone(call.service.resolver)) return this.#forwarder.forward(call);
+    return this.#options.forwardJson(call, (body) => this.#send(call.response, 200, body));
+  }
+
+  /** Sends JSON that the gateway has in memory. */
+  #send(response: ServerResponse, status: number, body: Buffer): void {
+    this.#unread.add(response, body.length);
+    send(response, status, 'application/json', body);
+  }
+
+  async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    if (isMereOffer(request)) {
+      socket.unshift(Buffer.concat([headWithoutOffer(request), head]));
+      this.#serve.call(this.server, socket);
+      return;
+    }
+    const report = this.recordOf(request);
+    socket.on('error', () => socket.destroy());
+    try {
+      const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
+      report.admit(this.callerOf(request), true);
+      if ('route' in target) throw new Problem(400, `/${target.route} takes no upgrade; ask for /SERVICE/path`);
+      const service = this.serviceOf(target.service, report);
+      const { clock } = this.#options;
+      report.end(await forwardUpgrade({ ...this.#forwarded(target), service, request, socket, head, clock }));
+    } catch (error) {
+      const { headers, message, status } = report.refuse(this.problemOf(error));
+      const all = { ...headers, 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
+      const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
+      socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${message}\n`);
+      report.end(status);
+    }
+  }
+
+  /** What to tell the caller. */
+  problemOf(error: unknown): Problem {
+    if (error instanceof Problem) return error;
+    if (error instanceof ClientError) return problemOfRegistry(error);
+    this.#options.onFault(error);
+    return new Problem(500, 'the gateway has a fault; its log says more');
+  }
+
+  /** @throws Problem */
+  callerOf({ headers }: { readonly headers: IncomingHttpHeaders }): Caller {
+    const { callers, pseudonym } = this.#options;
+    if (isLoop(headers, pseudonym)) throw new Problem(508, 'the call has come through this gateway before');
+    const token = headers[tokenHeader];
+    const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
+    caller.gate.pass(`caller ${caller.name}`);
+    return caller;
+  }
+
+  /** @throws Problem */
+  serviceOf(name: string, report: CallRecord): ServedService {
+    const service = this.#options.services.get(name);
+    if (service === undefined) {
+      if (['healthz', 'livez', 'metrics'].includes(name)) {
+        throw new Problem(404, `the gateway answers /${name} at the address \`metrics\` of its configuration`);
+      }
+      throw new Problem(404, `this gateway does not serve ${name}; add it to \`services\` in its configuration`);
+    }
+    report.service = name;
+    service.gate.pass(`service ${name}`);
+    return service;
+  }
+
+  #forwarded({ path, prefix, service }: ServiceTarget): Forwarded & Pick<HttpCall, 'isServed' | 'path'> {
+    const { isSecure, pseudonym, services, trustedProxies } = this.#options;
+    const { host = '' } = services.get(service) ?? {};
+    return { path, prefix, isSecure, pseudonym, host, trustedProxies, isServed: (name) => services.has(name) };
+  }
+
+  recordOf(call: ConstructorParameters<typeof CallRecord>[1]): CallRecord {
+    return new CallRecord(this.#options, call);
+  }
+}
+
+/** No instance has an endpoint for HTTP: calls with JSON are translated. */
+export function speaksGrpcAlone({ endpoints }: Pick<CalledService['resolver'], 'endpoints'>): boolean {
+  return endpoints.length > 0 && endpoints.every(({ protocol }) => protocol === 'grpc');
+}

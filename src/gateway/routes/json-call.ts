@@ -1,0 +1,217 @@
+import {
+  type DescMethod,
+  type FileRegistry,
+  fromBinary,
+  fromJson,
+  type JsonValue,
+  toBinary,
+  toJson,
+  toJsonString,
+} from '@bufbuild/protobuf';
+import type { OutgoingHttpHeaders } from 'node:http';
+import { Readable } from 'node:stream';
+import { must } from '../../base/assert.ts';
+import type { CallSpan } from '../../base/call-span.ts';
+import { httpStatuses } from '../../base/net/http-statuses.ts';
+import type { ResolvedEndpoint } from '../../client/types.ts';
+import { dispatchBounds } from '../dispatcher.ts';
+import { errorDetails } from '../grpc/error-details.ts';
+import type { GrpcAnswer, GrpcCalls } from '../grpc/grpc-calls.ts';
+import { framed, messageBytesMax, messagesIn } from '../grpc/grpc-messages.ts';
+import { detailsIn, type GrpcStatus, statusIn } from '../grpc/grpc-status.ts';
+import { headersFor } from '../headers.ts';
+import type { CalledService } from '../http/http-forwarder.ts';
+import type { OpenAnswer, SharedCall } from '../http/instance-answer.ts';
+import { Problem } from '../problem.ts';
+import { parseForProto } from '../grpc/proto-numbers.ts';
+import type { Ask } from '../grpc/reflection.ts';
+import { bodyText } from '../http/request-body.ts';
+import type { ServiceTypes } from '../grpc/service-types.ts';
+
+/** Of the HTTP message alone. */
+const httpOnly = ['host', 'accept', 'accept-encoding', 'content-encoding', 'content-length', 'content-type'];
+
+/** A call with JSON, wherever its answer goes. */
+export interface JsonRequest extends SharedCall {
+  readonly service: Pick<CalledService, 'name' | 'resolver'>;
+  readonly span?: CallSpan | undefined;
+}
+
+/** Of answers that are streams: a line for each message. */
+export const linesType = 'application/jsonl';
+
+export interface JsonService {
+  readonly calls: GrpcCalls;
+  readonly types: ServiceTypes;
+}
+
+export interface MethodPath {
+  readonly service: string;
+  readonly method: string;
+}
+
+/** What an instance gets, and what its answer is read with. */
+interface JsonMessage {
+  readonly path: string;
+  readonly method: DescMethod;
+  readonly types: FileRegistry;
+  readonly bytes: Uint8Array;
+}
+
+/** One call with JSON to a gRPC service. */
+export class JsonCall {
+  readonly #call: JsonRequest;
+  readonly #service: JsonService;
+  readonly #signal: AbortSignal;
+
+  constructor(call: JsonRequest, service: JsonService, signal: AbortSignal) {
+    this.#call = call;
+    this.#service = service;
+    this.#signal = signal;
+  }
+
+  /** Rejects with Problem if no instance could take the call. */
+  async prepare({ method: name, service }: MethodPath, body: Buffer): Promise<JsonMessage> {
+    const find = (types: FileRegistry): DescMethod | undefined =>
+      types.getService(service)?.methods.find((each) => each.name === name);
+    const types = await this.#service.types.around(service, this.#ask, (known) => find(known) !== undefined);
+    const method = find(types);
+    if (method === undefined) throw new Problem(404, `${service} has no method ${name}`);
+    if (method.methodKind === 'client_streaming' || method.methodKind === 'bidi_streaming') {
+      throw new Problem(501, `${name} takes a stream of messages, and JSON is one; call it over gRPC`);
+    }
+    return { path: `/${service}/${name}`, method, types, bytes: encoded(method, body, types) };
+  }
+
+  /**
+   * Resolves when an instance has begun to answer. Rejects with Problem, as the body of the answer does.
+   *
+   * @param endpoint The instance that gets it; default: any of the service.
+   */
+  async send(message: JsonMessage, endpoint?: ResolvedEndpoint): Promise<OpenAnswer> {
+    const resolver = endpoint === undefined ? this.#call.service.resolver : only(endpoint);
+    const answer = await this.#begin(message.path, [message.bytes], resolver, this.#call.span);
+    const type = message.method.methodKind === 'server_streaming' ? linesType : 'application/json';
+    const bytesMax = endpoint === undefined ? messageBytesMax : dispatchBounds.answerBytesMax;
+    return { status: 200, type, body: this.#messages(answer, message, bytesMax) };
+  }
+
+  async *#messages(
+    answer: GrpcAnswer,
+    { method, types }: JsonMessage,
+    bytesMax: number,
+  ): AsyncGenerator<Buffer, void, undefined> {
+    let isEmpty = true;
+    for await (const message of messagesOf(answer, bytesMax)) {
+      isEmpty = false;
+      yield Buffer.from(`${decoded(method, message, types)}\n`);
+    }
+    await this.#expectOk(answer);
+    if (isEmpty && method.methodKind === 'unary') {
+      throw new Problem(502, `${method.name} has answered without a message`);
+    }
+  }
+
+  readonly #ask: Ask = async (path, messages) => {
+    // Any instance: one that is gone would leave the types unknown for all.
+    const answer = await this.#begin(path, messages, this.#call.service.resolver);
+    const answers = await all(messagesOf(answer));
+    const { code, message } = await statusOf(answer);
+    if (code !== 'OK') throw new Problem(httpStatuses[code], message);
+    return answers;
+  };
+
+  #begin(
+    path: string,
+    messages: readonly Uint8Array[],
+    resolver: CalledService['resolver'],
+    span?: CallSpan,
+  ): Promise<GrpcAnswer> {
+    const headers = { ...metadataFor(this.#call), ':method': 'POST', ':path': path };
+    return this.#service.calls.begin({
+      headers,
+      body: Readable.from(messages.map(framed)),
+      signal: this.#signal,
+      resolver,
+      span,
+    });
+  }
+
+  /** Rejects with Problem unless the status is OK. */
+  async #expectOk(answer: GrpcAnswer): Promise<void> {
+    const status = await statusOf(answer);
+    const { code, message } = status;
+    if (code === 'OK') return;
+    const details = await this.#details(status);
+    const more = { grpcStatus: code, ...(details.length === 0 ? {} : { details }) };
+    throw new Problem(httpStatuses[code], message, {}, more);
+  }
+
+  /** What the status says beside its message, as JSON where the server knows the types. */
+  #details({ details }: GrpcStatus): Promise<readonly JsonValue[]> {
+    return Promise.all(
+      detailsIn(details).map(async ({ type, value }) => {
+        const name = type.slice(type.lastIndexOf('/') + 1);
+        const isKnown = errorDetails.getMessage(name) !== undefined;
+        const types = isKnown ? errorDetails : await this.#service.types.around(name, this.#ask).catch(() => undefined);
+        const message = types?.getMessage(name);
+        if (message === undefined) return { '@type': type, value: value.toString('base64') };
+        const json = toJson(message, fromBinary(message, value), { registry: must(types, 'types') });
+        return { '@type': type, ...(json as object) };
+      }),
+    );
+  }
+}
+
+/** Leads to this instance, whatever has been tried. */
+function only(endpoint: ResolvedEndpoint): CalledService['resolver'] {
+  const done = (): void => undefined;
+  return { ageMs: 0, avoided: 0, endpoints: [endpoint], pick: () => ({ ...endpoint, done }) };
+}
+
+export async function all(messages: AsyncIterable<Buffer>): Promise<readonly Buffer[]> {
+  const gathered: Buffer[] = [];
+  for await (const message of messages) gathered.push(message);
+  return gathered;
+}
+
+/** Ends where the instance breaks off: the status says more. */
+async function* messagesOf({ stream }: GrpcAnswer, bytesMax?: number): AsyncGenerator<Buffer, void, undefined> {
+  try {
+    yield* messagesIn(stream, bytesMax);
+  } catch (error) {
+    if (error instanceof Problem) throw error;
+  }
+}
+
+async function statusOf(answer: GrpcAnswer): Promise<GrpcStatus> {
+  await answer.ended;
+  const status = statusIn(answer.trailers ?? {});
+  if (status === undefined) throw new Problem(502, 'the instance has broken off its answer');
+  return status;
+}
+
+/** @throws Problem that names the field */
+function encoded({ input }: DescMethod, body: Buffer, registry: FileRegistry): Uint8Array {
+  const text = body.length === 0 ? '{}' : bodyText(body);
+  try {
+    return toBinary(input, fromJson(input, parseForProto(text, input), { registry }));
+  } catch (error) {
+    throw new Problem(400, `the body is no ${input.typeName}: ${(error as Error).message}`);
+  }
+}
+
+/** @throws Problem */
+function decoded({ output }: DescMethod, message: Buffer, registry: FileRegistry): string {
+  try {
+    return toJsonString(output, fromBinary(output, message), { registry });
+  } catch (error) {
+    throw new Problem(502, `the answer is no ${output.typeName}: ${(error as Error).message}`);
+  }
+}
+
+function metadataFor(call: SharedCall): OutgoingHttpHeaders {
+  const headers = headersFor(call.request, { address: '', port: 0 }, call);
+  for (const name of httpOnly) delete headers[name];
+  return { ...headers, 'content-type': 'application/grpc', te: 'trailers' };
+}

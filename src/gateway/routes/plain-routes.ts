@@ -1,0 +1,162 @@
+import type { Clock } from '../../base/clock.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { failureText } from '../../client/traffic/failure-text.ts';
+import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
+import type { Instance } from '../../client/types.ts';
+import { aggregate } from './aggregate.ts';
+import { shownBody } from '../http/answer-body.ts';
+import type { GatewayConfig } from '../config.ts';
+import { Dispatcher, type InstanceAnswer } from '../dispatcher.ts';
+import { FormFields } from './form-fields.ts';
+import { type PlainAnswer, type PlainCall, type PlainForward, speaksGrpcAlone } from '../listener/gateway-server.ts';
+import type { GrpcJson } from '../grpc/grpc-json.ts';
+import { overHttp } from '../http/instance-answer.ts';
+import { Problem } from '../problem.ts';
+import { Registration } from './registration-routes.ts';
+import { conditionNames, Selection } from '../selection.ts';
+
+export interface PlainRoutesOptions {
+  readonly client: RollcallClient;
+  readonly config: GatewayConfig;
+  /** Of each service of the configuration, by name. */
+  readonly resolvers: ReadonlyMap<string, ServiceResolver>;
+  readonly grpcJson: () => Promise<GrpcJson>;
+  readonly clock: Clock;
+}
+
+/** The routes of the gateway itself. */
+export class PlainRoutes {
+  readonly #options: PlainRoutesOptions;
+  readonly #registration: Registration;
+  readonly #selection: Selection;
+  readonly #dispatcher: Dispatcher;
+
+  constructor(options: PlainRoutesOptions) {
+    const { client, clock, config, resolvers } = options;
+    this.#options = options;
+    this.#registration = new Registration(client, (name) => config.services[name]?.namespace ?? '', clock);
+    this.#selection = new Selection(client, config, resolvers, clock);
+    this.#dispatcher = new Dispatcher(clock);
+  }
+
+  /** Rejects with Problem or ClientError. */
+  async answer(call: PlainCall): Promise<PlainAnswer | PlainForward> {
+    switch (call.route) {
+      case 'register':
+        return this.#registration.answer(call, this.#options.resolvers);
+      case 'query':
+        return this.#query(call);
+      case 'invoke':
+        return this.#invoke(call);
+      case 'dispatch':
+        return {
+          status: 200,
+          json: (await this.#dispatch(call, new FormFields(call.query, callNames))).map(shownAnswer),
+        };
+      case 'aggregate': {
+        const fields = new FormFields(call.query, [...callNames, 'key']);
+        const key = fields.required('key', 'name the field by which objects are merged, such as id');
+        return { status: 200, json: aggregate(await this.#dispatch(call, fields), key) };
+      }
+    }
+  }
+
+  async #query(call: PlainCall): Promise<PlainAnswer> {
+    const { method } = call.request;
+    if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'ask /query by GET', { allow: 'GET, HEAD' });
+    const fields = new FormFields(call.query, ['name', ...conditionNames, 'all']);
+    const withAll = fields.flag('all');
+    const { endpoints, registered } = await this.#select(call, fields);
+    const callable = new Set(endpoints.map(({ id }) => id));
+    const listed = registered.filter(({ id }) => withAll || callable.has(id));
+    if (listed.length > listedMax) {
+      throw new Problem(400, `${listed.length} instances match, at most ${listedMax} are listed; add conditions`);
+    }
+    const json = listed.toSorted(byId).map(({ address, id, instance, port, protocol, version, zone }) => {
+      const { metadata, tags } = instance;
+      const reason = hindrance(instance);
+      return {
+        id,
+        address,
+        port,
+        protocol,
+        version,
+        zone,
+        tags,
+        metadata,
+        ...(withAll ? { callable: callable.has(id) } : {}),
+        ...(reason === '' ? {} : { reason }),
+      };
+    });
+    return { status: 200, json };
+  }
+
+  async #invoke(call: PlainCall): Promise<PlainForward> {
+    const fields = new FormFields(call.query, callNames);
+    const resolver = withCallable(await this.#select(call, fields), fields);
+    return { service: resolver.service, resolver, path: pathOf(fields) };
+  }
+
+  async #dispatch(call: PlainCall, fields: FormFields): Promise<readonly InstanceAnswer[]> {
+    const path = pathOf(fields);
+    const resolver = withCallable(await this.#select(call, fields), fields);
+    const { clock, config, grpcJson } = this.#options;
+    const { service: name } = resolver;
+    const { timeoutMs = 0 } = config.services[name] ?? {};
+    const { describeFailure, request, response } = call;
+    const shared = { ...call.forwarded(name), request, path };
+    const prepare = speaksGrpcAlone(resolver)
+      ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
+      : overHttp(shared, clock);
+    // A fallback replaces instances for single calls. A call to all of them stays here.
+    const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
+    return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs, describeFailure });
+  }
+
+  /** The instances of the service that meet the conditions of the caller. */
+  async #select(call: PlainCall, fields: FormFields): Promise<ServiceResolver> {
+    const name = fields.required('name', 'name the service');
+    call.enter(name);
+    return this.#selection.of(name, fields);
+  }
+}
+
+/** Instances in the answer to one question. */
+const listedMax = 10_000;
+const callNames = ['name', 'path', ...conditionNames];
+
+function byId({ id: a }: { readonly id: string }, { id: b }: { readonly id: string }): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
+/** @throws Problem 503 if there is nothing to call */
+function withCallable(resolver: ServiceResolver, fields: FormFields): ServiceResolver {
+  if (resolver.endpoints.length > 0) return resolver;
+  const left = (fields.one('version') ?? '') === '' ? '' : '; `version` leaves out versions that are not like 1.4.0';
+  const hint = `/query?name=${resolver.service}&all=true lists its instances, with the reasons`;
+  throw new Problem(503, `no instance of ${resolver.service} can be called in this way${left}; ${hint}`);
+}
+
+/** What the instance gets: a request line takes no spaces, and nothing beyond ASCII. */
+function pathOf(fields: FormFields): string {
+  const path = fields.one('path') ?? '/';
+  if (!path.startsWith('/')) throw new Problem(400, 'path: must begin with /');
+  return path.replace(/[^!"$-~]+/g, encodeURIComponent);
+}
+
+/** What speaks against a call; '': nothing. */
+function hindrance({ condition, status }: Instance): string {
+  const { drain, failure } = condition ?? {};
+  return [
+    ...(status === 'up' ? [] : [`it reports the status ${status}`]),
+    ...(drain === undefined ? [] : [`drained by ${drain.identity}${drain.reason === '' ? '' : `: ${drain.reason}`}`]),
+    ...(failure === undefined ? [] : [`its check fails: ${failureText(failure)}`]),
+  ].join('; ');
+}
+
+function shownAnswer(answer: InstanceAnswer): unknown {
+  if ('error' in answer) return answer;
+  const { body, id, status, type } = answer;
+  return { id, status, ...shownBody(body, type) };
+}

@@ -1,0 +1,190 @@
+import type { IncomingMessage } from 'node:http';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../base/clock.ts';
+import { durationOf } from '../../base/text/duration.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
+import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
+import { targetProblem } from '../../daemon/net/targets.ts';
+import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
+import { FormFields, parametersOf, shown } from './form-fields.ts';
+import type { PlainAnswer, PlainCall } from '../listener/gateway-server.ts';
+import { Problem } from '../problem.ts';
+import { bodyText, readBody } from '../http/request-body.ts';
+
+const keyNames = ['name', 'id', 'address'];
+const names = [...keyNames, 'version', 'protocol', 'tag', 'meta.', 'weight', 'zone', 'ttl'];
+/** How long an instance lives if nobody repeats its registration. */
+const ttlDefault = '30s';
+/** How long the gateway may take to notice its own change. */
+const noticeMsMax = 1_000;
+const noticeStepMs = 5;
+
+interface Change extends PlainAnswer {
+  /** Undefined: nothing has changed. */
+  readonly revision: number | undefined;
+}
+
+/** Registers instances for programs without a client library. It remembers nothing: each call says everything. */
+export class Registration {
+  readonly #client: RollcallClient;
+  readonly #namespaceOf: (service: string) => string;
+  readonly #clock: Clock;
+
+  constructor(client: RollcallClient, namespaceOf: (service: string) => string, clock: Clock) {
+    this.#client = client;
+    this.#namespaceOf = namespaceOf;
+    this.#clock = clock;
+  }
+
+  /** Rejects with Problem or ClientError. */
+  async answer(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainAnswer> {
+    const { method } = call.request;
+    if (method !== 'POST' && method !== 'DELETE') {
+      const next = 'POST to /register to register an instance, DELETE to remove it';
+      throw new Problem(405, next, { allow: 'POST, DELETE' });
+    }
+    const given = [...call.query, ...entriesOf(await readBody(call.request, this.#clock))];
+    const fields = new FormFields(given, method === 'POST' ? names : keyNames);
+    const service = fields.required('name', 'name the service');
+    call.enter(service);
+    const act =
+      method === 'DELETE' ? this.#remove(service, fields, call.request) : this.#register(service, fields, call.request);
+    const { revision, ...answer } = await act;
+    const resolver = resolvers.get(service);
+    if (revision !== undefined && resolver !== undefined) await this.#noticed(resolver, revision);
+    return answer;
+  }
+
+  async #register(service: string, fields: FormFields, request: IncomingMessage): Promise<Change> {
+    const instance = instanceOf(service, this.#namespaceOf(service), fields, request);
+    const ttlMs = ttlOf(fields.one('ttl') ?? ttlDefault);
+    const { id, namespace } = instance;
+    const { header, instances } = await this.#client.discover({ namespace, service, filter: { ids: [id] } });
+    const [known] = instances;
+    const isKept =
+      known !== undefined && isSame(known, instance) && (await this.#renew(known.leaseId, header.clusterId, ttlMs));
+    const json = { name: service, id, ttlSeconds: ttlMs / 1_000 };
+    if (isKept) return { status: 200, json, revision: undefined };
+    const registered = await this.#client.register({ instance, lifetime: { ttlMs } });
+    return { status: 201, json, revision: registered.header.revision };
+  }
+
+  /** False if the instance has no such lease any more, and needs a new one. */
+  async #renew(leaseId: number, clusterId: string, ttlMs: number): Promise<boolean> {
+    if (leaseId === 0) return false;
+    try {
+      return (await this.#client.renewLease({ leaseId, clusterId })).ttlMs === ttlMs;
+    } catch (error) {
+      if (error instanceof ClientError && error.reason === 'UNKNOWN_LEASE') return false;
+      throw error;
+    }
+  }
+
+  /** The next call through this gateway is to find things as they are now. */
+  async #noticed(resolver: ServiceResolver, revision: number): Promise<void> {
+    const untilMs = this.#clock.monotonicMs() + noticeMsMax;
+    while (resolver.revision < revision && this.#clock.monotonicMs() < untilMs) {
+      await new Promise<void>((resolve) => this.#clock.setTimer(noticeStepMs, resolve));
+    }
+  }
+
+  async #remove(service: string, fields: FormFields, request: IncomingMessage): Promise<Change> {
+    const id = fields.one('id') ?? formatHostPort(hostPortOf(fields, request));
+    const namespace = this.#namespaceOf(service);
+    const reason = 'removed through a gateway';
+    const { existed, header } = await this.#client.deregister({ namespace, service, id, reason });
+    return { status: 200, json: { name: service, id, existed }, revision: existed ? header.revision : undefined };
+  }
+}
+
+/** The fields of a form or of a JSON object, which curl sends as a form as well. */
+function entriesOf(body: Buffer): Iterable<readonly [string, string]> {
+  const text = bodyText(body).trim();
+  if (!text.startsWith('{')) return parametersOf(text);
+  let object: Record<string, unknown>;
+  try {
+    object = JSON.parse(text) as Record<string, unknown>;
+  } catch (error) {
+    throw new Problem(400, `the body is no valid JSON: ${error instanceof Error ? error.message : ''}`);
+  }
+  return Object.entries(object).flatMap(([name, value]): (readonly [string, string])[] => {
+    if (name === 'tags' && Array.isArray(value)) return value.map((each) => ['tag', textOf('tags', each)]);
+    if (name === 'metadata' && typeof value === 'object' && value !== null) {
+      return Object.entries(value).map(([key, each]) => [`meta.${key}`, textOf(`metadata.${key}`, each)]);
+    }
+    if (name === 'tags') throw new Problem(400, 'tags: is no list; write one, such as ["blue"]');
+    return [[name, name === 'weight' && typeof value === 'number' ? `${value}` : textOf(name, value)]];
+  });
+}
+
+/** A number would lose what distinguishes the versions 1.1 and 1.10. */
+function textOf(name: string, value: unknown): string {
+  if (typeof value === 'string') return value;
+  throw new Problem(400, `${name}: is ${JSON.stringify(value)}; write a text in quotes`);
+}
+
+function instanceOf(service: string, namespace: string, fields: FormFields, request: IncomingMessage) {
+  const { host: address, port } = hostPortOf(fields, request);
+  const weight = fields.one('weight') ?? '100';
+  if (!/^\d{1,7}$/.test(weight))
+    throw new Problem(400, `weight: is ${shown(weight)}; write a number from 0 to 1000000`);
+  const endpoint: Endpoint = { name: 'main', protocol: fields.one('protocol') ?? 'http', address, port };
+  return {
+    namespace,
+    service,
+    id: fields.one('id') ?? formatHostPort({ host: address, port }),
+    endpoints: [endpoint],
+    version: fields.one('version') ?? '',
+    weight: Number(weight),
+    tags: fields.all('tag'),
+    metadata: Object.fromEntries(fields.metadata()),
+    zone: fields.one('zone') ?? '',
+  } satisfies InstanceInput;
+}
+
+/** What registers the same twice means the same instance. What operators and checks say of it does not count. */
+function isSame(known: Instance, wanted: ReturnType<typeof instanceOf>): boolean {
+  return Object.entries(wanted).every(([name, value]) => isDeepStrictEqual(known[name as keyof Instance], value));
+}
+
+function ttlOf(text: string): number {
+  const ttlMs = Math.round(durationOf(text) ?? 0);
+  if (ttlMs >= 1_000 && ttlMs <= 86_400_000) return ttlMs;
+  throw new Problem(400, `ttl: is ${shown(text)}; write a time from 1s to 24h, such as 30s`);
+}
+
+/** Where callers reach the instance. A port alone means the address that the call comes from. */
+function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly host: string; readonly port: number } {
+  const text = fields.required('address', 'write host:port, or the port alone for your own address');
+  // A proxy in front of the gateway hides who calls.
+  const caller = request.headers['x-forwarded-for'] === undefined ? callerAddress(request) : undefined;
+  const [, portAlone] = /^:?(\d{1,5})$/.exec(text) ?? [];
+  if (portAlone !== undefined && caller === undefined) {
+    throw new Problem(400, 'address: your call comes through a proxy; write your own address before the port');
+  }
+  const found = parseHostPort(
+    portAlone === undefined ? text : formatHostPort({ host: caller ?? '', port: +portAlone }),
+  );
+  const refuse = (problem: string): never => {
+    throw new Problem(400, `address: is ${shown(text)}; ${problem}`);
+  };
+  if (found === undefined || found.port === 0)
+    return refuse('write host:port, such as 10.0.0.7:8080, or the port alone');
+  // Only the machine of the gateway itself may send others to ports there that are for this machine alone.
+  const allowsLoopback = caller !== undefined && isLoopback(caller);
+  const problem = targetProblem(found.host, found.port, { listening: [], allowsLoopback, networks: [] });
+  if (problem === 'not an IP address') return refuse('write the IP address: a name could lead anywhere later');
+  if (problem !== undefined) return refuse(`the gateway does not call it: ${problem}`);
+  return found;
+}
+
+/** Without the prefix of IPv4 addresses on a socket for IPv6. */
+function callerAddress({ socket }: IncomingMessage): string | undefined {
+  return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, '');
+}
+
+function isLoopback(address: string): boolean {
+  return address === '::1' || address.startsWith('127.');
+}

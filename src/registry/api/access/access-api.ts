@@ -1,0 +1,188 @@
+import type { Access } from '../../auth/access.ts';
+import type { GuardedMethod } from '../../auth/permissions.ts';
+import { InvariantError, unreachable } from '../../../base/assert.ts';
+import { invalidField, RollcallError } from '../../../base/errors.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import {
+  accessBounds,
+  type AccessCommand,
+  type AccessResult,
+  accessTableName,
+  decodeAccessResult,
+  encodeAccessCommand,
+  type Enforcement,
+  type ListedToken,
+  rolesIn,
+  tokenIn,
+  tokenNamed,
+  tokensIn,
+} from '../../../core/state-machine/tables/access-table.ts';
+import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { refusal } from '../refusal.ts';
+import { tableChange } from '../table-change.ts';
+import type {
+  AccessApi,
+  Caller,
+  CreateTokenRequest,
+  NamedRole,
+  RevokeTokenRequest,
+  WhoAmIAnswer,
+  WhoAmIRequest,
+} from '../types.ts';
+
+export interface AccessApiOptions {
+  readonly replica: Replica;
+  readonly access: Access;
+  /** Unix ms. */
+  readonly wallMs: () => number;
+}
+
+/** More would make each member slow to read them. */
+const rolesMax = 1_000;
+const tokensMax = 10_000;
+/** They go into one answer. */
+const rolesBytesMax = 2 * 1_024 * 1_024;
+
+/** Reads and changes roles, tokens and their enforcement. */
+export class ReplicatedAccessApi implements AccessApi {
+  readonly #replica: Replica;
+  readonly #access: Access;
+  readonly #wallMs: () => number;
+
+  constructor({ replica, access, wallMs }: AccessApiOptions) {
+    this.#replica = replica;
+    this.#access = access;
+    this.#wallMs = wallMs;
+  }
+
+  async whoAmI({ right }: WhoAmIRequest, { actor, expiresMs = 0, problem }: Caller): Promise<WhoAmIAnswer> {
+    await this.#replica.readBarrier();
+    const allowed = right !== undefined && this.#access.may(actor, right.verb, right.name, right.kind);
+    const { clusterId } = this.#replica;
+    return {
+      clusterId,
+      actor,
+      expiresMs,
+      enforcement: this.#access.enforcement,
+      allowed,
+      problem: problem?.message ?? '',
+    };
+  }
+
+  async listRoles(caller: Caller): ReturnType<AccessApi['listRoles']> {
+    await this.#read('ListRoles', caller);
+    return { roles: [...rolesIn(this.#table)], enforcement: this.#access.enforcement };
+  }
+
+  async putRole(role: NamedRole, caller: Caller): Promise<boolean> {
+    return (await this.#change('PutRole', { kind: 'put-role', ...role }, caller)) === 'changed';
+  }
+
+  async deleteRole(name: string, caller: Caller): Promise<boolean> {
+    return (await this.#change('DeleteRole', { kind: 'delete-role', name }, caller)) !== 'absent';
+  }
+
+  async listTokens(caller: Caller): Promise<readonly ListedToken[]> {
+    await this.#read('ListTokens', caller);
+    return [...tokensIn(this.#table)];
+  }
+
+  async createToken({ name, ttlMs, hash, renew }: CreateTokenRequest, caller: Caller): Promise<number> {
+    const createdMs = this.#wallMs();
+    const expiresMs = ttlMs === 0 ? 0 : createdMs + ttlMs;
+    const token = { name, expiresMs, createdMs, createdBy: caller.actor };
+    const kind = renew ? 'renew-token' : 'put-token';
+    const outcome = await this.#change('CreateToken', { kind, hash, ...token }, caller);
+    switch (outcome) {
+      case 'changed':
+      case 'unchanged':
+        // A repeat has found the token of the first attempt.
+        return tokenIn(this.#table, hash)?.expiresMs ?? expiresMs;
+      case 'taken': {
+        const other = tokenIn(this.#table, hash);
+        if (other !== undefined) {
+          const message = `the token ${other.name} has the same text: use that one, or revoke it first`;
+          throw new RollcallError('ALREADY_REGISTERED', message, { field: 'sha256' });
+        }
+        const message = `there is a token ${name} already: renew it, revoke it first, or choose another name`;
+        throw new RollcallError('ALREADY_REGISTERED', message, { field: 'name' });
+      }
+      case 'absent':
+        throw invalidField('name', `is ${name}, which has no token to renew; create the first one`);
+      case 'full': {
+        const { tokensOfNameMax } = accessBounds;
+        throw invalidField('name', `is ${name}, which has ${tokensOfNameMax} valid tokens, the most; revoke one first`);
+      }
+      default:
+        return unreachable(outcome);
+    }
+  }
+
+  async revokeToken(request: RevokeTokenRequest, caller: Caller): Promise<boolean> {
+    if ('name' in request) {
+      return (await this.#change('RevokeToken', { kind: 'revoke-token', ...request }, caller)) !== 'absent';
+    }
+    // Another member may have created it a moment ago.
+    await this.#read('RevokeToken', caller);
+    const token = tokenNamed(this.#table, request.id);
+    if (token === undefined) return false;
+    return (await this.#change('RevokeToken', { kind: 'revoke-one-token', ...token }, caller)) !== 'absent';
+  }
+
+  async setEnforcement(enforcement: Enforcement, caller: Caller): Promise<boolean> {
+    return (await this.#change('SetEnforcement', { kind: 'enforce', enforcement }, caller)) === 'changed';
+  }
+
+  get #table(): ReturnType<Replica['state']['table']> {
+    return this.#replica.state.table(accessTableName);
+  }
+
+  async #read(method: GuardedMethod, caller: Caller): Promise<void> {
+    await this.#replica.readBarrier();
+    this.#access.check(method, caller);
+  }
+
+  async #change(method: GuardedMethod, change: AccessCommand, caller: Caller): Promise<AccessResult['outcome']> {
+    const { actor, deadlineMs, origin } = caller;
+    const allowedAt = this.#access.check(method, caller);
+    const target = 'name' in change ? change.name : change.enforcement;
+    await needFeature(this.#replica, 'name' in change ? 'name' : 'enforcement', 'access-rules');
+    if (change.kind === 'renew-token') await needFeature(this.#replica, 'renew', 'token-renewal');
+    if (change.kind === 'revoke-one-token') await needFeature(this.#replica, 'id', 'token-renewal');
+    if (change.kind === 'put-role' && change.rules.some(({ kind }) => kind !== 'service')) {
+      await needFeature(this.#replica, 'role.rules', 'configuration');
+    }
+    await checkCaughtUp(this.#replica, () => this.#checkRoom(change));
+    const body = tableChange(accessTableName, encodeAccessCommand(change), 'role');
+    const guard = allowedAt === undefined ? {} : { allowedAt };
+    const result = await this.#replica.execute(
+      { actor, origin, reason: '', requestId: '', ...guard, body },
+      deadlineMs,
+    );
+    if (result.kind === 'refused') throw refusal(body, result);
+    if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
+    const { outcome } = decodeAccessResult(result.result);
+    const { revision } = result;
+    if (outcome === 'changed') this.#access.changed({ method, actor, origin, target, revision, reason: '' });
+    return outcome;
+  }
+
+  #checkRoom(change: AccessCommand): void {
+    const table = this.#table;
+    const isNewToken =
+      (change.kind === 'put-token' && table.get('name', change.name) === undefined) ||
+      (change.kind === 'renew-token' && tokenIn(table, change.hash) === undefined);
+    if (isNewToken && table.count('token') >= tokensMax) throw tooMany(tokensMax, 'tokens');
+    if (change.kind !== 'put-role') return;
+    const others = [...table.records('role')].filter(({ id }) => id !== change.name);
+    if (others.length >= rolesMax) throw tooMany(rolesMax, 'roles');
+    const bytes = others.reduce((sum, { value }) => sum + value.length, encodeAccessCommand(change).length);
+    if (bytes <= rolesBytesMax) return;
+    const problem = `would make ${bytes} bytes of all roles together, at most ${rolesBytesMax} are allowed`;
+    throw invalidField('role', `${problem}; remove some first`);
+  }
+}
+
+function tooMany(max: number, what: string): RollcallError {
+  return invalidField('name', `would be one more than the ${max} ${what} that a cluster can have; remove some first`);
+}

@@ -1,0 +1,155 @@
+import { type Access, notOwned } from '../auth/access.ts';
+import type { GuardedMethod, MethodName } from '../auth/permissions.ts';
+import { must } from '../../base/assert.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import type { Command, CommandBody, CommandResult, InstanceName, Refusal } from '../../core/state-machine/types.ts';
+import { hasAlias } from './alias-marker.ts';
+import { needFeature } from './caught-up.ts';
+import { instancesIn, neededFeature } from './needed-feature.ts';
+import { printedName, refusal } from './refusal.ts';
+import type { Caller } from './types.ts';
+
+/** The method by which a command of a client comes; absent: members make it themselves. */
+const methods: Partial<Readonly<Record<CommandBody['kind'], GuardedMethod>>> = {
+  register: 'Register',
+  'register-chosen': 'Register',
+  'batch-register': 'BatchRegister',
+  update: 'Update',
+  'update-at': 'Update',
+  'set-status': 'SetStatus',
+  deregister: 'Deregister',
+  'grant-lease': 'GrantLease',
+  'revoke-lease': 'RevokeLease',
+  'open-session': 'Session',
+  'attach-session': 'Session',
+  'write-session': 'Session',
+  'close-session': 'Session',
+};
+
+/** @param body Of a command that a client has called for. */
+export function methodOf({ kind }: CommandBody): GuardedMethod {
+  return must(methods[kind], 'the method of a client');
+}
+
+/** What a caller does, for rights and for the audit log. */
+export interface CommandSubject {
+  readonly method: MethodName;
+  /** As rules name them. Asked only if rights count. */
+  readonly services: () => readonly string[];
+  /** What it changes, for people; '': nothing that others see. */
+  readonly target: string;
+}
+
+export interface CallerCommand extends Pick<Command, 'body' | 'reason' | 'requestId'> {
+  readonly caller: Caller;
+  /** Default: what the command itself says, which that of a table does not. */
+  readonly subject?: CommandSubject;
+}
+
+/** Of a write, while rights change. */
+const attemptsMax = 3;
+
+/**
+ * Executes the command of a caller, and names the rules that allow it. Rejects with UNAUTHENTICATED or
+ * PERMISSION_DENIED if there are none.
+ *
+ * @param access Undefined: everybody may do everything.
+ */
+export async function executeAllowed(
+  access: Access | undefined,
+  replica: Replica,
+  { body, caller, reason, requestId, subject = subjectOf(body, caller, access) }: CallerCommand,
+): Promise<CommandResult> {
+  const { actor, origin } = caller;
+  const needed = neededFeature(body, replica.state.featureLevel);
+  if (needed !== undefined) await needFeature(replica, needed.field, needed.feature, needed.value);
+  const allowedAt = subject && access?.check(subject.method, caller, subject.services);
+  const guard = allowedAt === undefined ? {} : { allowedAt };
+  const result = await executeFor(caller, replica, { actor, origin, reason, requestId, ...guard, body });
+  if (subject !== undefined && subject.target !== '' && result.kind !== 'refused') {
+    const { method, target } = subject;
+    access?.changed({ method, actor, origin, target, revision: result.revision, reason });
+  }
+  return result;
+}
+
+/** Executes a command before the deadline of its caller. A trace shows how long the log has taken. */
+export function executeFor(
+  { deadlineMs, span }: Caller,
+  replica: Replica,
+  command: Parameters<Replica['execute']>[0],
+): Promise<CommandResult> {
+  const part = span?.child('log');
+  const executed = replica.execute(command, deadlineMs);
+  if (part === undefined) return executed;
+  const ended = ({ revision }: CommandResult): void => {
+    part.set({ 'rollcall.revision': revision });
+    part.end();
+  };
+  executed.then(ended, (error: unknown) => part.end(error instanceof RollcallError ? error.reason : 'INTERNAL'));
+  return executed;
+}
+
+/** As `executeAllowed`, but tries again if rights have changed meanwhile. Rejects if apply refuses the command. */
+export async function writeAllowed(
+  access: Access | undefined,
+  replica: Replica,
+  command: CallerCommand,
+): Promise<Exclude<CommandResult, Refusal>> {
+  for (let attempt = 1; ; attempt++) {
+    const result = await executeAllowed(access, replica, command);
+    if (result.kind !== 'refused') return result;
+    if (result.reason !== 'RIGHTS_CHANGED' || attempt === attemptsMax) throw refusal(command.body, result);
+    // This member checks again once it has the rules by which the command was refused.
+    await replica.waitForRevision(result.revision);
+  }
+}
+
+/** Rejects unless the caller may use a lease, or a session. */
+export async function checkOwner(
+  access: Access | undefined,
+  { replica, caller, method }: { readonly replica: Replica; readonly caller: Caller; readonly method: GuardedMethod },
+  leaseId: number,
+): Promise<void> {
+  if (access === undefined) return;
+  access.check(method, caller);
+  if (access.enforcement === 'off') return;
+  // Another member may have granted it a moment ago.
+  if (replica.state.lease(leaseId) === undefined) await replica.readBarrier();
+  if (!access.owns(method, caller, leaseId)) throw notOwned(leaseId);
+}
+
+/** How rules name a service. */
+export function serviceTarget({ namespace, service }: Pick<InstanceName, 'namespace' | 'service'>): string {
+  return `${namespace}/${service}`;
+}
+
+function subjectOf(body: CommandBody, caller: Caller, access: Access | undefined): CommandSubject | undefined {
+  const method = methods[body.kind];
+  const services = (): readonly string[] => {
+    // Outside Consul's API, the caller could name any identity as the owner of an alias check.
+    for (const { name, spec } of instancesIn(body)) {
+      if (spec !== undefined && hasAlias(spec)) access?.check('Discover', caller, () => [`${name.namespace}/*`]);
+    }
+    return servicesOf(body);
+  };
+  return method && { method, services, target: targetOf(body) };
+}
+
+function servicesOf(body: CommandBody): readonly string[] {
+  if ('name' in body) return [serviceTarget(body.name)];
+  if ('items' in body) return [...new Set(body.items.map(({ name }) => serviceTarget(name)))];
+  return 'operations' in body ? [...new Set(body.operations.map(({ name }) => serviceTarget(name)))] : [];
+}
+
+/** What a command changes, for the audit log; '': nothing that others see. */
+function targetOf(body: CommandBody): string {
+  if ('name' in body) return printedName(body.name);
+  if (body.kind === 'revoke-lease') return `lease ${body.leaseId}`;
+  if (body.kind === 'close-session') return `session ${body.sessionId}`;
+  const items = 'items' in body ? body.items : 'operations' in body ? body.operations : [];
+  const [first, ...others] = items;
+  if (first === undefined) return '';
+  return others.length === 0 ? printedName(first.name) : `${printedName(first.name)} and ${others.length} more`;
+}

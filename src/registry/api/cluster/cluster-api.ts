@@ -1,0 +1,165 @@
+import type { Access } from '../../auth/access.ts';
+import type { GuardedMethod } from '../../auth/permissions.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RollcallError } from '../../../base/errors.ts';
+import { configuredIdOf } from '../../../base/member-ids.ts';
+import type { RecordedMember, RecordedMembership } from '../../../core/replica/membership/cluster-admin.ts';
+import type { BackupPart, Replica, ReplicaStatus } from '../../../core/replica/types.ts';
+import { configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
+import type { WatchHub } from '../../../core/watch/watch-hub.ts';
+import type { Caller, ChangeMembershipRequest, ClusterApi, ClusterStatus, MemberStatus } from '../types.ts';
+
+export interface ClusterApiOptions {
+  readonly replica: Replica;
+  readonly hub: WatchHub;
+  /** Default: everybody may do everything. */
+  readonly access?: Access | undefined;
+  readonly sessionStreams: () => number;
+  /** Unix ms. Default: the member has no certificate. */
+  readonly certificateExpiresMs?: (() => number) | undefined;
+  readonly clock: Clock;
+  readonly version: string;
+  /** This member's address for other members. */
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+  /** Client addresses from the configuration, for members that have not reported theirs yet. */
+  readonly configuredClientAddresses?: ReadonlyMap<string, string> | undefined;
+}
+
+const methodOfOrder = {
+  add: 'AddMember',
+  promote: 'PromoteMember',
+  remove: 'RemoveMember',
+  replace: 'ReplaceMember',
+} as const satisfies Record<ChangeMembershipRequest['order']['kind'], GuardedMethod>;
+
+/** What one member knows about itself and the others, and the changes that operators make to the cluster. */
+export class ReplicaClusterApi implements ClusterApi {
+  readonly #options: ClusterApiOptions;
+
+  constructor(options: ClusterApiOptions) {
+    this.#options = options;
+  }
+
+  status(caller?: Caller): ClusterStatus {
+    this.#check('Status', caller);
+    const { replica, hub, version } = this.#options;
+    const status = replica.status();
+    const { instances, services, leases, sessions } = replica.state.counts();
+    const recorded = new Map(this.#recorded().map((member) => [member.memberId, member]));
+    const self = this.#self(status, recorded.get(status.memberId));
+    const peers = this.#peers(status, recorded);
+    const seen = new Set([self, ...peers].map(({ memberId }) => memberId));
+    const unseen = [...recorded.values()].filter(({ memberId }) => !seen.has(memberId));
+    const known = [self, ...peers, ...unseen.map((member) => neverSeen(member, status))];
+    const members = known.map((member) => this.#located(member));
+    const { watches } = hub.counts();
+    const sessionStreams = this.#options.sessionStreams();
+    const counts = { instances, services, leases, sessions, watches, sessionStreams };
+    const { bytes: configBytes, followed: configKeys } = sizeOfKeys(replica.state.table(configTableName));
+    return {
+      replica: status,
+      members: members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1)),
+      version,
+      ...counts,
+      configKeys,
+      configBytes,
+      certificateExpiresMs: this.#options.certificateExpiresMs?.() ?? 0,
+    };
+  }
+
+  async listMembers(caller?: Caller): Promise<RecordedMembership> {
+    this.#check('ListMembers', caller);
+    return this.#options.replica.admin.membership();
+  }
+
+  async changeMembership(
+    { order, force, reason }: ChangeMembershipRequest,
+    caller: Caller,
+  ): Promise<RecordedMembership> {
+    this.#check(methodOfOrder[order.kind], caller);
+    const { actor, origin } = caller;
+    const { access, replica } = this.#options;
+    const membership = await replica.admin.changeMembership(order, force, { actor, origin, reason });
+    const target = 'memberId' in order ? order.memberId : order.peerAddress;
+    const { revision } = replica.state.position;
+    access?.changed({ method: methodOfOrder[order.kind], actor, origin, target, revision, reason });
+    return membership;
+  }
+
+  async transferLeadership(to: string, caller?: Caller): Promise<string> {
+    this.#check('TransferLeadership', caller);
+    return this.#options.replica.admin.transferLeadership(to);
+  }
+
+  async *backup(caller?: Caller, isStale: boolean = false): AsyncGenerator<BackupPart, void, undefined> {
+    this.#check('Backup', caller);
+    const { replica, version } = this.#options;
+    yield* replica.backup(version, isStale);
+  }
+
+  /** @param caller Undefined: the member itself. */
+  #check(method: GuardedMethod, caller: Caller | undefined): void {
+    if (caller !== undefined) this.#options.access?.check(method, caller);
+  }
+
+  /** Empty until the member belongs to a cluster: its status works even before. */
+  #recorded(): readonly RecordedMember[] {
+    try {
+      return this.#options.replica.admin.membership().members;
+    } catch (error) {
+      if (error instanceof RollcallError) return [];
+      throw error;
+    }
+  }
+
+  #located(member: MemberStatus): MemberStatus {
+    if (member.clientAddress !== '') return member;
+    const configured = this.#options.configuredClientAddresses;
+    const { memberId } = member;
+    const clientAddress = configured?.get(memberId) ?? configured?.get(configuredIdOf(memberId)) ?? '';
+    return { ...member, clientAddress };
+  }
+
+  #self(status: ReplicaStatus, recorded: RecordedMember | undefined): MemberStatus {
+    const { peerAddress, clientAddress } = this.#options;
+    const leads = status.role === 'leader';
+    return {
+      memberId: status.memberId,
+      peerAddress,
+      clientAddress,
+      reachable: true,
+      matchIndex: leads ? status.durableIndex : 0,
+      replicationState: '',
+      lastContactMs: 0,
+      kind: recorded?.kind,
+    };
+  }
+
+  #peers(status: ReplicaStatus, recorded: ReadonlyMap<string, RecordedMember>): MemberStatus[] {
+    const { clock, replica } = this.#options;
+    const nowMs = clock.monotonicMs();
+    return status.peers.map((peer) => {
+      // Followers seldom send messages to each other, so an open stream counts too.
+      const lastContactMs = peer.lastHeardMs === undefined ? status.uptimeMs : Math.max(0, nowMs - peer.lastHeardMs);
+      const heard = peer.lastHeardMs !== undefined && lastContactMs <= replica.electionTimeoutMs;
+      return {
+        memberId: peer.memberId,
+        peerAddress: peer.address,
+        clientAddress: peer.clientAddress,
+        reachable: peer.connected || heard,
+        matchIndex: peer.matchIndex,
+        replicationState: peer.replicationState,
+        lastContactMs,
+        kind: recorded.get(peer.memberId)?.kind,
+      };
+    });
+  }
+}
+
+/** A member that is only known from the log so far. */
+function neverSeen({ memberId, peerAddress, kind }: RecordedMember, { uptimeMs }: ReplicaStatus): MemberStatus {
+  const nothing = { clientAddress: '', reachable: false, matchIndex: 0, replicationState: '' };
+  return { memberId, peerAddress, ...nothing, lastContactMs: uptimeMs, kind };
+}

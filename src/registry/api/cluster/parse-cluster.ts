@@ -1,0 +1,60 @@
+import { invalidField } from '../../../base/errors.ts';
+import type { MembershipOrder } from '../../../core/replica/membership/cluster-admin.ts';
+import { checkHostPort, checkMemberId, checkReason } from '../../../base/limits/field-checks.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest } from '../decoding/strict-decoder.ts';
+import type { ChangeMembershipRequest } from '../types.ts';
+
+// Orders about the cluster itself, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
+// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+
+/** ListMembersRequest has no fields yet; only its form is checked. */
+export function parseListMembers(bytes: Uint8Array): void {
+  decodeRequest(tables.ListMembersRequest, bytes);
+}
+
+export function parseBackup(bytes: Uint8Array): { readonly stale: boolean } {
+  return decodeRequest(tables.BackupRequest, bytes).values;
+}
+
+export function parseAddMember(bytes: Uint8Array): ChangeMembershipRequest {
+  const { values } = decodeRequest(tables.AddMemberRequest, bytes);
+  const { peer_address: peerAddress, learner_only: learnerOnly, ...how } = values;
+  checkHostPort('peer_address', peerAddress);
+  return ordered({ kind: 'add', peerAddress, autoPromote: !learnerOnly }, how);
+}
+
+export function parsePromoteMember(bytes: Uint8Array): ChangeMembershipRequest {
+  const { member_id: memberId, ...how } = decodeRequest(tables.PromoteMemberRequest, bytes).values;
+  checkMemberId('member_id', memberId);
+  return ordered({ kind: 'promote', memberId }, how);
+}
+
+export function parseRemoveMember(bytes: Uint8Array): ChangeMembershipRequest {
+  const { member_id: memberId, ...how } = decodeRequest(tables.RemoveMemberRequest, bytes).values;
+  checkMemberId('member_id', memberId);
+  return ordered({ kind: 'remove', memberId }, how);
+}
+
+export function parseReplaceMember(bytes: Uint8Array): ChangeMembershipRequest {
+  const { member_id: memberId, by_member_id: by, ...how } = decodeRequest(tables.ReplaceMemberRequest, bytes).values;
+  checkMemberId('member_id', memberId);
+  checkMemberId('by_member_id', by);
+  if (by === memberId) throw invalidField('by_member_id', 'is the same as member_id, must be another member');
+  return ordered({ kind: 'replace', memberId, by }, how);
+}
+
+/** The member that should lead; '' for the one whose log is most complete. */
+export function parseTransferLeadership(bytes: Uint8Array): string {
+  const { to_member_id: to } = decodeRequest(tables.TransferLeadershipRequest, bytes).values;
+  checkMemberId('to_member_id', to, false);
+  return to;
+}
+
+function ordered(
+  order: MembershipOrder,
+  { force, reason }: Pick<ChangeMembershipRequest, 'force' | 'reason'>,
+): ChangeMembershipRequest {
+  checkReason('reason', reason);
+  return { order, force, reason };
+}

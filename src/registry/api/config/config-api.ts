@@ -1,0 +1,225 @@
+import type { GuardedMethod } from '../../auth/permissions.ts';
+import { InvariantError } from '../../../base/assert.ts';
+import { invalidField, RollcallError } from '../../../base/errors.ts';
+import type { Quotas } from '../../../base/limits/shared-quota.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import {
+  type ConfigCommand,
+  type ConfigKey,
+  type ConfigOperation,
+  configKeyIn,
+  configKeysIn,
+  type ConfigResult,
+  configTableName,
+  configVersionsIn,
+  decodeConfigResult,
+  encodeConfigCommand,
+} from '../../../core/state-machine/tables/config-table.ts';
+import type { Admission } from '../admission.ts';
+import { writeAllowed } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { checkKeyRoom } from './key-checks.ts';
+import type {
+  ConfigApi,
+  ConfigBatch,
+  ConfigHistoryRequest,
+  DeleteConfigRequest,
+  GetConfigRequest,
+  KeysAnswer,
+  ListConfigRequest,
+  PutConfigAnswer,
+  PutConfigRequest,
+  RollbackConfigRequest,
+  TxnConfigAnswer,
+  TxnConfigRequest,
+  WatchConfigRequest,
+} from './config-types.ts';
+import { entryBytes, watchedKeys } from './config-watch.ts';
+import { needFeature } from '../caught-up.ts';
+import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
+import { seenRecords } from '../seen-records.ts';
+import { tableChange } from '../table-change.ts';
+import { TableWatchHub, type TableWatchParts } from './table-watch-hub.ts';
+import type { Caller, Header } from '../types.ts';
+
+export interface ConfigApiOptions extends TableWatchParts {
+  readonly admission: Admission;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+}
+
+interface Change extends ConfigCommand {
+  readonly reason: string;
+  readonly requestId: string;
+}
+
+interface OneChange extends Pick<Change, 'namespace' | 'reason' | 'requestId'> {
+  readonly operation: ConfigOperation;
+  /** Undefined: any; 0: the key must not be there. */
+  readonly ifVersion: number | undefined;
+}
+
+/** Keys with their values, for the services of a cluster. */
+export class ReplicatedConfigApi implements ConfigApi {
+  readonly #options: ConfigApiOptions;
+  readonly #watches: TableWatchHub;
+
+  constructor(options: ConfigApiOptions) {
+    this.#options = options;
+    this.#watches = new TableWatchHub(options);
+  }
+
+  get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer> {
+    const { key, namespace } = request;
+    return this.#read('ConfigGet', request, caller, `${namespace}/${key}`, () => {
+      const found = configKeyIn(this.#table, namespace, key);
+      return { keys: found === undefined ? [] : [found], more: false };
+    });
+  }
+
+  list(request: ListConfigRequest, caller: Caller): Promise<KeysAnswer> {
+    const { afterKey, keysOnly, namespace, pageSize, prefix } = request;
+    return this.#read('ConfigList', request, caller, `${namespace}/${prefix}*`, () => {
+      const keys: ConfigKey[] = [];
+      let bytes = 0;
+      const seen = seenRecords(this.#options.access, caller, {
+        namespace,
+        prefix,
+        kind: 'key',
+        read: (part) => configKeysIn(this.#table, namespace, part, afterKey),
+        nameOf: ({ key }) => key,
+      });
+      for (const found of seen) {
+        const shown = keysOnly ? { ...found, value: noValue } : found;
+        bytes += entryBytes(shown);
+        if (keys.length === pageSize || bytes > apiBounds.pageBytesMax) return { keys, more: true };
+        keys.push(shown);
+      }
+      return { keys, more: false };
+    });
+  }
+
+  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysAnswer> {
+    const { beforeVersion, key, namespace } = request;
+    return this.#read('ConfigHistory', request, caller, `${namespace}/${key}`, () => {
+      const keys: ConfigKey[] = [];
+      let bytes = 0;
+      for (const version of configVersionsIn(this.#table, namespace, key).toReversed()) {
+        if (beforeVersion > 0 && version.version >= beforeVersion) continue;
+        bytes += entryBytes(version);
+        if (bytes > apiBounds.pageBytesMax) return { keys, more: true };
+        keys.push(version);
+      }
+      return { keys, more: false };
+    });
+  }
+
+  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+    return this.#changeOne('ConfigPut', request, caller);
+  }
+
+  delete({ key, ...request }: DeleteConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+    return this.#changeOne('ConfigDelete', { ...request, operation: { kind: 'delete', key } }, caller);
+  }
+
+  async txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigAnswer> {
+    const { header, result } = await this.#change('ConfigTxn', request, caller);
+    return { header, succeeded: result.succeeded, versions: result.outcomes.map(({ version }) => version) };
+  }
+
+  async rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+    const { ifVersion, toVersion, ...change } = request;
+    const { key, namespace } = change;
+    const restore = { kind: 'restore', key, version: toVersion } as const;
+    const answer = await this.#changeOne('ConfigRollback', { ...change, ifVersion, operation: restore }, caller);
+    if (answer.version > 0) return answer;
+    await this.#options.replica.waitForRevision(answer.header.revision);
+    const known = configVersionsIn(this.#table, namespace, key).flatMap((each) => (each.isDeleted ? [] : each.version));
+    if (known.length === 0) throw invalidField('key', `is "${key}", which has no versions`);
+    const wanted = toVersion === 0 ? 'no earlier value' : `no value of version ${toVersion}`;
+    throw invalidField('to_version', `${key} has ${wanted}; known are ${known.toReversed().join(', ')}`);
+  }
+
+  watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
+    return this.#watches.open(watchedKeys(request), request, caller, signal);
+  }
+
+  get #table(): ReturnType<Replica['state']['table']> {
+    return this.#options.replica.state.table(configTableName);
+  }
+
+  async #changeOne(
+    method: GuardedMethod,
+    { ifVersion, operation, ...change }: OneChange,
+    caller: Caller,
+  ): Promise<PutConfigAnswer> {
+    const { key } = operation;
+    const compare = ifVersion === undefined ? [] : [{ key, version: ifVersion }];
+    const whole = { ...change, compare, then: [operation], otherwise: [] };
+    const { header, result } = await this.#change(method, whole, caller);
+    const [outcome] = result.outcomes;
+    if (result.succeeded && outcome !== undefined) {
+      return { header, version: outcome.version, changed: outcome.isChanged };
+    }
+    if (ifVersion === 0) {
+      throw new RollcallError('ALREADY_REGISTERED', `there is a key ${key} already`, { field: 'if_absent' });
+    }
+    await this.#options.replica.waitForRevision(header.revision);
+    const present = configKeyIn(this.#table, change.namespace, key)?.version ?? 0;
+    const found = present === 0 ? 'is not there' : `is at version ${present}`;
+    throw new RollcallError('CHANGED_MEANWHILE', `${key} ${found}, not at version ${ifVersion}; read it again`, {
+      field: 'if_version',
+    });
+  }
+
+  #read(
+    method: GuardedMethod,
+    freshness: Freshness,
+    caller: Caller,
+    target: string,
+    read: () => Omit<KeysAnswer, 'header'>,
+  ): Promise<KeysAnswer> {
+    const { access, admission, replica } = this.#options;
+    return admission.run('read', caller, async () => {
+      await untilFresh(replica, freshness);
+      access?.check(method, caller, () => [target]);
+      return { header: readHeader(replica, freshness.consistency), ...read() };
+    });
+  }
+
+  #change(
+    method: GuardedMethod,
+    change: Change,
+    caller: Caller,
+  ): Promise<{ readonly header: Header; readonly result: ConfigResult }> {
+    const { access, admission, replica } = this.#options;
+    const { compare, namespace, otherwise, reason, requestId, then } = change;
+    return admission.run('write', caller, async () => {
+      await needFeature(replica, 'key', 'configuration');
+      if ([...then, ...otherwise].some(({ kind }) => kind === 'put-exact')) {
+        await needFeature(replica, 'exact_flags', 'exact-flags');
+      }
+      const added = [...then, ...otherwise].flatMap(({ key, kind }) => (kind === 'delete' ? [] : key));
+      await checkKeyRoom(replica, namespace, added);
+      const keys = [...new Set([...compare, ...then, ...otherwise].map(({ key }) => key))];
+      const targets = keys.map((key) => `${namespace}/${key}`);
+      const [first = '', ...others] = targets;
+      const command = encodeConfigCommand({ namespace, compare, then, otherwise });
+      const written = await writeAllowed(access, replica, {
+        body: tableChange(configTableName, command, 'then'),
+        caller,
+        reason,
+        requestId,
+        subject: {
+          method,
+          services: () => targets,
+          target: others.length === 0 ? first : `${first} and ${others.length} more`,
+        },
+      });
+      if (written.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${written.kind}`);
+      return { header: writeHeader(replica, written.revision), result: decodeConfigResult(written.result) };
+    });
+  }
+}
+
+const noValue = new Uint8Array(0);

@@ -1,0 +1,94 @@
+import type { ConfigComparison, ConfigKey, ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
+import type { Freshness } from '../fresh-state.ts';
+import type { ResumedWatch, TableBatch } from './table-watch-hub.ts';
+import type { Caller, Header } from '../types.ts';
+
+export interface KeyName {
+  readonly namespace: string;
+  readonly key: string;
+}
+
+export interface GetConfigRequest extends KeyName, Freshness {}
+
+export interface ConfigHistoryRequest extends GetConfigRequest {
+  /** 0: from the newest version on. */
+  readonly beforeVersion: number;
+}
+
+export interface ListConfigRequest extends Freshness {
+  readonly namespace: string;
+  readonly prefix: string;
+  readonly keysOnly: boolean;
+  readonly pageSize: number;
+  readonly afterKey: string;
+}
+
+/** What every change says. */
+interface ConfigChange {
+  readonly namespace: string;
+  readonly reason: string;
+  readonly requestId: string;
+}
+
+export interface PutConfigRequest extends ConfigChange {
+  readonly operation: Extract<ConfigOperation, { kind: 'put' }>;
+  /** Undefined: any; 0: the key must not be there. */
+  readonly ifVersion: number | undefined;
+}
+
+export interface DeleteConfigRequest extends ConfigChange {
+  readonly key: string;
+  readonly ifVersion: number | undefined;
+}
+
+export interface TxnConfigRequest extends ConfigChange {
+  readonly compare: readonly ConfigComparison[];
+  readonly then: readonly ConfigOperation[];
+  readonly otherwise: readonly ConfigOperation[];
+}
+
+export interface RollbackConfigRequest extends ConfigChange {
+  readonly key: string;
+  /** 0: the one before the present one. */
+  readonly toVersion: number;
+  readonly ifVersion: number | undefined;
+}
+
+export interface WatchConfigRequest extends ResumedWatch {
+  readonly namespace: string;
+  readonly prefix: string;
+}
+
+export interface KeysAnswer {
+  readonly header: Header;
+  readonly keys: readonly ConfigKey[];
+  readonly more: boolean;
+}
+
+export type ConfigBatch = TableBatch<ConfigKey>;
+
+export interface PutConfigAnswer {
+  readonly header: Header;
+  readonly version: number;
+  readonly changed: boolean;
+}
+
+export interface TxnConfigAnswer {
+  readonly header: Header;
+  readonly succeeded: boolean;
+  readonly versions: readonly number[];
+}
+
+/** Settings of services. */
+export interface ConfigApi {
+  get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer>;
+  list(request: ListConfigRequest, caller: Caller): Promise<KeysAnswer>;
+  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
+  /** Resolves with whether the key was there. */
+  delete(request: DeleteConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
+  txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigAnswer>;
+  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysAnswer>;
+  rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
+  /** Until the signal is aborted; rejects if the watch cannot go on. */
+  watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncIterable<ConfigBatch>;
+}

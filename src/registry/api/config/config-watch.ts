@@ -1,0 +1,52 @@
+import {
+  configKeyIn,
+  configKeyOf,
+  type ConfigKey,
+  configScope,
+  configTableName,
+  configVersionOf,
+  configVersionsIn,
+  deletedKey,
+} from '../../../core/state-machine/tables/config-table.ts';
+import type { TableChange, TableReader } from '../../../core/state-machine/tables/table.ts';
+import type { WatchConfigRequest } from './config-types.ts';
+import type { WatchedTable } from './table-watch-hub.ts';
+
+/** Of an entry besides its value, at most. */
+const entryBytesMax = 1_536;
+
+/** The keys that begin with a prefix. */
+export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedTable<ConfigKey> {
+  return {
+    table: configTableName,
+    scope: configScope(namespace),
+    prefix,
+    noun: 'keys',
+    method: 'ConfigWatch',
+    target: `${namespace}/${prefix}*`,
+    fromRecord: configKeyOf,
+    fromChange: (change, table) => changedKey(table, namespace, change),
+    bytesOf: entryBytes,
+  };
+}
+
+/** What an entry takes in an answer, at most. */
+export function entryBytes({ value }: Pick<ConfigKey, 'value'>): number {
+  return value.length + entryBytesMax;
+}
+
+/** A change as an entry, with all that is known of this version. */
+function changedKey(
+  table: TableReader,
+  namespace: string,
+  { after, before, cause, id: key, revision }: TableChange,
+): ConfigKey {
+  const present = configKeyIn(table, namespace, key);
+  if (present?.modifyRevision === revision) return present;
+  const former = configVersionsIn(table, namespace, key).find(({ modifyRevision }) => modifyRevision === revision);
+  if (former !== undefined) return former;
+  const place = { key, createRevision: 0, modifyRevision: revision };
+  if (after !== undefined) return { ...place, ...configVersionOf(after) };
+  const version = before === undefined ? 0 : configVersionOf(before).version + 1;
+  return { ...place, ...deletedKey, version, identity: cause, origin: '', reason: '', timeMs: 0 };
+}

@@ -1,0 +1,41 @@
+import { invalidField, RollcallError } from '../../../base/errors.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { configBounds, configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { checkCaughtUp } from '../caught-up.ts';
+import { checkPresent, checkVisible } from '../../../base/limits/field-checks.ts';
+
+// What every change of keys must keep. Each throws RollcallError.
+
+export function checkKey(field: string, key: string): void {
+  checkPresent(field, key);
+  checkVisible(field, key, configBounds.keyBytesMax);
+}
+
+export function checkKeyPrefix(field: string, prefix: string): void {
+  checkVisible(field, prefix, configBounds.keyBytesMax);
+}
+
+export function checkKeyValue(field: string, value: Uint8Array): void {
+  const { configValueBytesMax } = apiBounds;
+  if (value.length <= configValueBytesMax) return;
+  throw invalidField(field, `has ${value.length} bytes, at most ${configValueBytesMax} are allowed`);
+}
+
+/**
+ * Other members may write at the same time, so there can be a few more.
+ *
+ * @param written Keys that are there afterwards.
+ */
+export function checkKeyRoom(replica: Replica, namespace: string, written: readonly string[]): Promise<void> {
+  return checkCaughtUp(replica, () => {
+    const max = apiBounds.configKeysMax;
+    const table = replica.state.table(configTableName);
+    if (sizeOfKeys(table).followed < max) return;
+    if (written.every((key) => configKeyIn(table, namespace, key) !== undefined)) return;
+    throw new RollcallError('OVERLOADED', `there are ${max} keys, the maximum; delete some first`, {
+      retryAfterMs: 5_000,
+    });
+  });
+}

@@ -1,0 +1,149 @@
+import { invalidField } from '../../../base/errors.ts';
+import { configBounds, type ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
+import type {
+  ConfigHistoryRequest,
+  DeleteConfigRequest,
+  GetConfigRequest,
+  KeyName,
+  ListConfigRequest,
+  PutConfigRequest,
+  RollbackConfigRequest,
+  TxnConfigRequest,
+  WatchConfigRequest,
+} from './config-types.ts';
+import {
+  checkClusterId,
+  checkedNamespace,
+  checkRange,
+  checkReason,
+  checkRequestId,
+  quoted,
+} from '../../../base/limits/field-checks.ts';
+import type { Decoded, MessageTable } from '../decoding/message-table.ts';
+import { consistencyOf } from '../registry/parse-reads.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
+
+// Requests about configuration, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
+// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+
+export function parseGetConfig(bytes: Uint8Array): GetConfigRequest {
+  const { consistency, min_revision: minRevision, ...name } = decodeRequest(tables.GetConfigRequest, bytes).values;
+  return { ...nameOf(name), consistency: consistencyOf(consistency), minRevision };
+}
+
+export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
+  const values = decodeRequest(tables.ListConfigRequest, bytes).values;
+  const { after_key: afterKey, namespace, page_size: pageSize, prefix } = values;
+  checkKeyPrefix('prefix', prefix);
+  checkKeyPrefix('after_key', afterKey);
+  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  return {
+    namespace: checkedNamespace('namespace', namespace),
+    prefix,
+    keysOnly: values.keys_only,
+    consistency: consistencyOf(values.consistency),
+    minRevision: values.min_revision,
+    pageSize: pageSize || apiBounds.listPageSizeMax,
+    afterKey,
+  };
+}
+
+export function parsePutConfig(bytes: Uint8Array): PutConfigRequest {
+  const values = decodeRequest(tables.PutConfigRequest, bytes).values;
+  const { flags, if_absent: ifAbsent, if_version: ifVersion, secret, value } = values;
+  const { key, namespace } = nameOf(values);
+  checkKeyValue('value', value);
+  if (ifAbsent && ifVersion !== 0) throw invalidField('if_absent', 'must not be set together with if_version');
+  return {
+    namespace,
+    operation: { kind: 'put', key, value, flags, isSecret: secret },
+    ifVersion: ifAbsent ? 0 : ifVersion || undefined,
+    ...causeOf(values),
+  };
+}
+
+export function parseDeleteConfig(bytes: Uint8Array): DeleteConfigRequest {
+  const values = decodeRequest(tables.DeleteConfigRequest, bytes).values;
+  return { ...nameOf(values), ifVersion: values.if_version || undefined, ...causeOf(values) };
+}
+
+export function parseTxnConfig(bytes: Uint8Array): TxnConfigRequest {
+  const values = decodeRequest(tables.TxnConfigRequest, bytes).values;
+  const { compare, namespace, otherwise, then } = values;
+  const count = compare.length + Math.max(then.length, otherwise.length);
+  const { operationsMax } = configBounds;
+  if (count > operationsMax) throw invalidField('then', `makes ${count} steps, at most ${operationsMax} are allowed`);
+  return {
+    namespace: checkedNamespace('namespace', namespace),
+    compare: compare.map((each, i) => ({
+      key: checkedKey(`compare[${i}].key`, each.values.key),
+      version: each.values.version,
+    })),
+    then: operationsOf('then', then),
+    otherwise: operationsOf('otherwise', otherwise),
+    ...causeOf(values),
+  };
+}
+
+export function parseWatchConfig(bytes: Uint8Array): WatchConfigRequest {
+  const values = decodeRequest(tables.WatchConfigRequest, bytes).values;
+  const { cluster_id: clusterId, namespace, prefix, resume_revision: resumeRevision } = values;
+  checkKeyPrefix('prefix', prefix);
+  checkClusterId('cluster_id', clusterId);
+  return { namespace: checkedNamespace('namespace', namespace), prefix, resumeRevision, clusterId };
+}
+
+export function parseConfigHistory(bytes: Uint8Array): ConfigHistoryRequest {
+  const { values } = decodeRequest(tables.ConfigHistoryRequest, bytes);
+  const { before_version: beforeVersion, consistency, ...name } = values;
+  return { ...nameOf(name), consistency: consistencyOf(consistency), minRevision: 0, beforeVersion };
+}
+
+export function parseRollbackConfig(bytes: Uint8Array): RollbackConfigRequest {
+  const values = decodeRequest(tables.RollbackConfigRequest, bytes).values;
+  const { if_version: ifVersion, to_version: toVersion } = values;
+  return { ...nameOf(values), toVersion, ifVersion: ifVersion || undefined, ...causeOf(values) };
+}
+
+type Operation = Decoded<MessageTable & (typeof tables.TxnConfigRequest.fields.then)['table']>;
+
+function operationsOf(field: string, operations: readonly Operation[]): ConfigOperation[] {
+  const keys = new Set<string>();
+  return operations.map(({ values }, i): ConfigOperation => {
+    const path = `${field}[${i}]`;
+    const key = checkedKey(joinPath(path, 'key'), values.key);
+    if (keys.has(key)) throw invalidField(joinPath(path, 'key'), `${quoted(key)} is there twice; write each key once`);
+    keys.add(key);
+    const { flags, secret, value } = values;
+    const isEmpty = flags === 0 && !values.exact_flags && !secret && value.length === 0;
+    if (values.delete && !isEmpty)
+      throw invalidField(joinPath(path, 'delete'), 'must not be set together with a value');
+    if (values.delete) return { kind: 'delete', key };
+    checkKeyValue(joinPath(path, 'value'), value);
+    if (values.exact_flags) return { kind: 'put-exact', key, value, flags, isSecret: secret };
+    if (typeof flags === 'bigint') throw invalidField(joinPath(path, 'flags'), 'is above 2^53 - 1; set exact_flags');
+    return { kind: 'put', key, value, flags, isSecret: secret };
+  });
+}
+
+function nameOf({ key, namespace }: { readonly key: string; readonly namespace: string }): KeyName {
+  return { namespace: checkedNamespace('namespace', namespace), key: checkedKey('key', key) };
+}
+
+function causeOf(values: { readonly reason: string; readonly request_id: string }): {
+  readonly reason: string;
+  readonly requestId: string;
+} {
+  const { reason, request_id: requestId } = values;
+  checkReason('reason', reason);
+  checkRequestId('request_id', requestId);
+  return { reason, requestId };
+}
+
+function checkedKey(field: string, key: string): string {
+  checkKey(field, key);
+  return key;
+}

@@ -1,0 +1,23 @@
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+
+/** One field of an encoded message: its number, and its bytes with the tag. */
+export interface WireField {
+  readonly number: number;
+  readonly bytes: Uint8Array;
+}
+
+/** The fields of a message that was decoded strictly, in their order. Share its memory. */
+export function fieldsOf(message: Uint8Array): WireField[] {
+  const fields: WireField[] = [];
+  const reader = new WireReader(message);
+  for (let start = 0; reader.next(); start = reader.offset) {
+    reader.skip();
+    fields.push({ number: reader.field, bytes: message.subarray(start, reader.offset) });
+  }
+  return fields;
+}
+
+/** In memory of its own: a small Buffer is a part of a shared pool, which would be kept alive as a whole. */
+export function messageOf(fields: readonly WireField[]): Uint8Array {
+  return new Uint8Array(Buffer.concat(fields.map(({ bytes }) => bytes)));
+}

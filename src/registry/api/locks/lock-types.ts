@@ -1,0 +1,54 @@
+import type { HeldLock, LockName, LockOwner } from '../../../core/state-machine/tables/lock-table.ts';
+import type { Freshness } from '../fresh-state.ts';
+import type { Caller, Header } from '../types.ts';
+
+export interface LockRequest extends LockName {
+  readonly leaseId: number;
+  /** Undefined: as long as the call lasts. */
+  readonly waitMs: number | undefined;
+  readonly reason: string;
+}
+
+export interface UnlockRequest extends LockName {
+  readonly leaseId: number;
+}
+
+export interface ListLocksRequest extends Freshness {
+  readonly namespace: string;
+  readonly prefix: string;
+  readonly pageSize: number;
+  readonly afterName: string;
+}
+
+export interface LockAnswer {
+  readonly header: Header;
+  readonly fence: number;
+}
+
+export interface UnlockAnswer {
+  readonly header: Header;
+  readonly held: boolean;
+}
+
+export interface ListedLock extends HeldLock {
+  /** The first of them. */
+  readonly waiters: readonly LockOwner[];
+  readonly waiting: number;
+}
+
+export interface LocksAnswer {
+  readonly header: Header;
+  readonly locks: readonly ListedLock[];
+  readonly more: boolean;
+}
+
+/** One holder at a time. */
+export interface LocksApi {
+  /**
+   * @param ended Aborted with a RollcallError when the call ends before its answer. The place in the queue is given up,
+   * unless this member only sends the caller to another one.
+   */
+  lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer>;
+  unlock(request: UnlockRequest, caller: Caller): Promise<UnlockAnswer>;
+  list(request: ListLocksRequest, caller: Caller): Promise<LocksAnswer>;
+}

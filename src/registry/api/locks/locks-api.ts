@@ -1,0 +1,283 @@
+import type { Access } from '../../auth/access.ts';
+import { InvariantError } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { invalidField, type Reason, RollcallError } from '../../../base/errors.ts';
+import type { Random } from '../../../base/random.ts';
+import type { Quotas } from '../../../base/limits/shared-quota.ts';
+import { untilCalled } from '../../../base/until-called.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import {
+  countLocks,
+  decodeLockResult,
+  encodeLockCommand,
+  leaseScope,
+  type LockCommand,
+  lockIn,
+  type LockName,
+  type LockOwner,
+  type LockResult,
+  locksIn,
+  lockTableName,
+  shareIn,
+  waitersIn,
+} from '../../../core/state-machine/tables/lock-table.ts';
+import type { Admission } from '../admission.ts';
+import { checkOwner, writeAllowed } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { changeOrTime, type FollowedReplica } from '../change-or-time.ts';
+import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
+import type {
+  ListedLock,
+  ListLocksRequest,
+  LockAnswer,
+  LockRequest,
+  LocksAnswer,
+  LocksApi,
+  UnlockAnswer,
+  UnlockRequest,
+} from './lock-types.ts';
+import { LockWaiters } from './lock-waiters.ts';
+import { seenRecords } from '../seen-records.ts';
+import { tableChange } from '../table-change.ts';
+import type { Caller } from '../types.ts';
+
+export const lockLimits = {
+  /** Of a cluster: held ones. */
+  locksMax: 100_000,
+  /** Of a cluster: those who wait for a lock. */
+  waitersMax: 10_000,
+  /** Of one lock, in a list. */
+  waitersListedMax: 10,
+} as const;
+
+export interface LocksApiOptions {
+  readonly replica: FollowedReplica;
+  readonly admission: Admission;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Default: everybody may do everything. */
+  readonly access?: Access | undefined;
+}
+
+/** After a restore, those who had locks of the former cluster need so long to learn that they are lost. */
+export const restoredPauseMs = 60_000;
+/** How often a call that waits looks whether this member still hears from a leader. */
+const lookMs = 1_000;
+/** A member that has heard nothing for so many election timeouts sends its waiting callers to others. */
+const silentTimeouts = 3;
+/** With these, another member is to go on with the call: its place in the queue stays. */
+const goesOn: ReadonlySet<Reason> = new Set(['NOT_SERVING', 'MEMBER_FENCED', 'NO_LEADER']);
+
+/** What the log has said to a call: that it waits, from this revision on. */
+interface Place extends LockRequest {
+  readonly call: number;
+  readonly revision: number;
+}
+
+/** Locks of a cluster: who gets one is decided by the log, in the order of the calls. */
+export class ReplicatedLocksApi implements LocksApi {
+  readonly #options: LocksApiOptions;
+  readonly #waiters: LockWaiters;
+
+  constructor(options: LocksApiOptions) {
+    this.#options = options;
+    this.#waiters = new LockWaiters(lockLimits.waitersMax, () => options.replica.state, options.clock);
+    options.quotas?.add('lock_waiters', this.#waiters);
+  }
+
+  async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer> {
+    const { access, clock, random, replica } = this.#options;
+    const { leaseId, name, namespace, reason, waitMs } = request;
+    const endMs = clock.monotonicMs() + (waitMs ?? Infinity);
+    await needFeature(replica, 'name', 'configuration');
+    await checkCaughtUp(replica, () => this.#checkRoom(caller));
+    await checkOwner(access, { replica, caller, method: 'Lock' }, leaseId);
+    const call = 1 + random.below('lock-call', 2 ** 48);
+    const { actor: identity, origin } = caller;
+    const owner = { leaseId, identity, origin, reason };
+    await this.#untilGivenAgain(request, endMs, ended);
+    try {
+      const command = { kind: 'lock', namespace, name, ...owner, call, waits: waitMs !== 0 } as const;
+      const { outcome, fence, revision } = await this.#write('Lock', command, caller);
+      if (outcome === 'lease-absent') throw unknownLease(leaseId);
+      if (outcome === 'taken') throw this.#locked(request);
+      const got = outcome === 'held' ? fence : await this.#turn({ ...request, call, revision }, endMs, ended);
+      ended.throwIfAborted();
+      return { header: writeHeader(replica, Math.max(revision, got)), fence: got };
+    } catch (error) {
+      const isLate = waitMs !== 0 && error instanceof RollcallError && error.reason === 'LOCKED';
+      if (ended.aborted || isLate) {
+        await this.#giveUp({ namespace, name, leaseId, call }, caller, ended);
+      }
+      throw error;
+    }
+  }
+
+  async unlock({ leaseId, name, namespace }: UnlockRequest, caller: Caller): Promise<UnlockAnswer> {
+    const { access, replica } = this.#options;
+    await needFeature(replica, 'name', 'configuration');
+    await checkOwner(access, { replica, caller, method: 'Unlock' }, leaseId);
+    const command = { kind: 'unlock', namespace, name, leaseId, call: 0 } as const;
+    const { outcome, revision } = await this.#write('Unlock', command, caller);
+    return { header: writeHeader(replica, revision), held: outcome === 'released' };
+  }
+
+  list(request: ListLocksRequest, caller: Caller): Promise<LocksAnswer> {
+    const { access, admission, replica } = this.#options;
+    const { afterName, namespace, pageSize, prefix } = request;
+    return admission.run('read', caller, async () => {
+      await untilFresh(replica, request);
+      access?.check('ListLocks', caller);
+      const header = readHeader(replica, request.consistency);
+      const locks: ListedLock[] = [];
+      let bytes = 0;
+      const seen = seenRecords(access, caller, {
+        namespace,
+        prefix,
+        kind: 'lock',
+        read: (part) => locksIn(this.#table, namespace, part, afterName),
+        nameOf: ({ name }) => name,
+      });
+      for (const lock of seen) {
+        const waiters: LockOwner[] = [];
+        let waiting = 0;
+        for (const waiter of waitersIn(this.#table, lock)) {
+          if (waiting < lockLimits.waitersListedMax) waiters.push(waiter);
+          waiting += 1;
+        }
+        bytes += [lock.holder, ...waiters].reduce((sum, owner) => sum + bytesOf(owner), lock.name.length);
+        if (locks.length === pageSize || bytes > apiBounds.pageBytesMax) return { header, locks, more: true };
+        locks.push({ ...lock, waiters, waiting });
+      }
+      return { header, locks, more: false };
+    });
+  }
+
+  get #table(): ReturnType<Replica['state']['table']> {
+    return this.#options.replica.state.table(lockTableName);
+  }
+
+  /**
+   * In a restored cluster a lock may look free, because the backup is older. Just after an idle time, the state knows
+   * no later time than before it: then the wait is counted here.
+   */
+  async #untilGivenAgain({ name }: LockRequest, endMs: number, ended: AbortSignal): Promise<void> {
+    const { clock, replica } = this.#options;
+    const latestMs = clock.monotonicMs() + restoredPauseMs;
+    for (;;) {
+      const { position, restored } = replica.state;
+      if (restored === undefined) return;
+      const pauseMs = restored.replicatedTimeMs + restoredPauseMs - position.replicatedTimeMs;
+      const leftMs = Math.min(pauseMs, latestMs - clock.monotonicMs());
+      if (leftMs <= 0) return;
+      const waitMs = Math.min(leftMs, lookMs, endMs - clock.monotonicMs());
+      if (waitMs <= 0) {
+        const why = 'its holder in the former cluster may not know yet that it is lost';
+        const message = `${name} is not given yet, since the cluster was restored a moment ago, and ${why}`;
+        throw new RollcallError('LOCKED', `${message}; try again in a minute`, { field: 'name' });
+      }
+      await untilCalled<void>((listener) => {
+        const timer = clock.setTimer(waitMs, () => listener());
+        return () => timer.cancel();
+      }, ended);
+    }
+  }
+
+  /** Resolves with the token once the lease has the lock. */
+  async #turn(place: Place, endMs: number, ended: AbortSignal): Promise<number> {
+    const { clock, replica } = this.#options;
+    const { call, leaseId } = place;
+    for (let { revision } = place; ; revision = Math.max(revision, replica.state.position.revision)) {
+      const ms = Math.max(0, Math.min(lookMs, endMs - clock.monotonicMs()));
+      const change = { table: lockTableName, scope: leaseScope(leaseId), revision, ms, signal: ended };
+      await changeOrTime(replica, clock, change);
+      ended.throwIfAborted();
+      replica.assertServing();
+      // This member may not have applied the call itself yet.
+      if (replica.state.position.revision >= place.revision) {
+        const share = shareIn(this.#table, leaseId, place);
+        if (share === undefined && replica.state.lease(leaseId)?.ended !== false) throw unknownLease(leaseId);
+        if (share?.call !== call) throw replaced(place);
+        if (share.isHeld) return lockIn(this.#table, place)?.fence ?? 0;
+      }
+      if (clock.monotonicMs() >= endMs) throw this.#locked(place);
+      if (replica.ageMs() > silentTimeouts * replica.electionTimeoutMs) {
+        const message = 'this member has lost contact with the leader; repeat the call on another one';
+        throw new RollcallError('NO_LEADER', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+      }
+    }
+  }
+
+  /** Nobody waits for the answer any more. Should this fail, the lock is free when the lease ends. */
+  async #giveUp(
+    { call, leaseId, name, namespace }: LockName & { readonly leaseId: number; readonly call: number },
+    { actor, origin }: Caller,
+    { reason: end }: AbortSignal,
+  ): Promise<void> {
+    if (end instanceof RollcallError && goesOn.has(end.reason)) return;
+    const body = tableChange(
+      lockTableName,
+      encodeLockCommand({ kind: 'unlock', namespace, name, leaseId, call }),
+      'name',
+    );
+    const reason = 'the call for the lock has ended';
+    try {
+      await this.#options.replica.execute({ actor, origin, reason, requestId: `unlock-${call}`, body });
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+    }
+  }
+
+  #write(
+    method: 'Lock' | 'Unlock',
+    command: Extract<LockCommand, LockName>,
+    caller: Caller,
+  ): Promise<LockResult & { readonly revision: number }> {
+    const { access, admission, replica } = this.#options;
+    const target = `${command.namespace}/${command.name}`;
+    return admission.run('write', caller, async () => {
+      const written = await writeAllowed(access, replica, {
+        body: tableChange(lockTableName, encodeLockCommand(command), 'name'),
+        caller,
+        reason: 'reason' in command ? command.reason : '',
+        // Members hand a command with an id on to the next leader.
+        requestId: command.call === 0 ? '' : `lock-${command.call}`,
+        subject: { method, services: () => [target], target },
+      });
+      if (written.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${written.kind}`);
+      return { ...decodeLockResult(written.result), revision: written.revision };
+    });
+  }
+
+  #checkRoom(caller: Caller): void {
+    const { held } = countLocks(this.#table);
+    const { locksMax, waitersMax } = lockLimits;
+    if (held >= locksMax) throw invalidField('name', `the cluster has ${locksMax} locks, the maximum; release some`);
+    if (this.#waiters.admit(caller)) return;
+    this.#waiters.rejections += 1;
+    const message = `${waitersMax} calls wait for locks already, the maximum; try again later`;
+    throw new RollcallError('OVERLOADED', message, { retryAfterMs: lookMs });
+  }
+
+  #locked({ name, namespace }: LockName): RollcallError {
+    const holder = lockIn(this.#table, { namespace, name })?.holder;
+    const who = holder && [holder.identity, holder.reason, holder.origin].filter((text) => text !== '').join(', ');
+    return new RollcallError('LOCKED', `${name} is locked${who === undefined ? '' : ` by ${who}`}`, { field: 'name' });
+  }
+}
+
+/** At most, with the bytes of its numbers. */
+function bytesOf({ identity, origin, reason }: LockOwner): number {
+  return 64 + 3 * (identity.length + origin.length + reason.length);
+}
+
+function unknownLease(leaseId: number): RollcallError {
+  return new RollcallError('UNKNOWN_LEASE', `lease ${leaseId} does not exist or has ended`, { field: 'lease_id' });
+}
+
+function replaced({ leaseId, name }: LockRequest): RollcallError {
+  return new RollcallError('SUPERSEDED', `another call has asked for ${name} with lease ${leaseId}, or given it up`);
+}

@@ -1,0 +1,52 @@
+import { lockBounds, type LockName } from '../../../core/state-machine/tables/lock-table.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import {
+  checkedNamespace,
+  checkNotZero,
+  checkPresent,
+  checkRange,
+  checkReason,
+  checkVisible,
+} from '../../../base/limits/field-checks.ts';
+import type { ListLocksRequest, LockRequest, UnlockRequest } from './lock-types.ts';
+import { consistencyOf } from '../registry/parse-reads.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest } from '../decoding/strict-decoder.ts';
+
+// Requests about locks, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
+// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+
+export function parseLock(bytes: Uint8Array): LockRequest {
+  const { lease_id: leaseId, reason, wait_ms: waitMs, ...name } = decodeRequest(tables.LockRequest, bytes).values;
+  checkNotZero('lease_id', leaseId);
+  checkReason('reason', reason);
+  return { ...nameOf(name), leaseId, waitMs, reason };
+}
+
+export function parseUnlock(bytes: Uint8Array): UnlockRequest {
+  const { lease_id: leaseId, ...name } = decodeRequest(tables.UnlockRequest, bytes).values;
+  checkNotZero('lease_id', leaseId);
+  return { ...nameOf(name), leaseId };
+}
+
+export function parseListLocks(bytes: Uint8Array): ListLocksRequest {
+  const values = decodeRequest(tables.ListLocksRequest, bytes).values;
+  const { after_name: afterName, namespace, page_size: pageSize, prefix } = values;
+  checkVisible('prefix', prefix, lockBounds.nameBytesMax);
+  checkVisible('after_name', afterName, lockBounds.nameBytesMax);
+  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  return {
+    namespace: checkedNamespace('namespace', namespace),
+    prefix,
+    consistency: consistencyOf(values.consistency),
+    minRevision: values.min_revision,
+    pageSize: pageSize || apiBounds.listPageSizeMax,
+    afterName,
+  };
+}
+
+function nameOf({ name, namespace }: LockName): LockName {
+  checkPresent('name', name);
+  checkVisible('name', name, lockBounds.nameBytesMax);
+  return { namespace: checkedNamespace('namespace', namespace), name };
+}

@@ -1,0 +1,65 @@
+import { type Feature, levelAllows } from '../../base/feature-levels.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import type { CommandBody, InstanceName, SessionOperation } from '../../core/state-machine/types.ts';
+
+export interface NeededFeature {
+  readonly feature: Feature;
+  /** Of the request that the command was made of. */
+  readonly field: string;
+  /** What is new about the field. */
+  readonly value: string;
+}
+
+/**
+ * What members of older versions could not take of a client's command: they would halt at a name, and call a port 0.
+ *
+ * @param level Of the cluster.
+ */
+export function neededFeature(body: CommandBody, level: number): NeededFeature | undefined {
+  if (levelAllows(level, 'service-underscore')) return undefined;
+  const instances = instancesIn(body);
+  const named = instances.find(({ name }) => hasNewName(name));
+  if (named !== undefined) return { feature: 'service-underscore', field: `${named.path}.service`, value: underscore };
+  const portless = instances.find(({ spec }) => spec !== undefined && isPortless(spec));
+  return portless && { feature: 'no-port', field: `${portless.path}.endpoints[0].port`, value: 'is 0' };
+}
+
+/** What is new about such a name, for people. */
+export const underscore = 'has "_"';
+
+/** Whether the first versions know no such service. */
+export function hasNewName({ service }: Pick<InstanceName, 'service'>): boolean {
+  return service.includes('_');
+}
+
+function isPortless(spec: Uint8Array): boolean {
+  return rollcall.v1.InstanceSpec.decode(spec).endpoints[0]?.port === 0;
+}
+
+interface CommandInstance {
+  readonly name: InstanceName;
+  readonly spec: Uint8Array | undefined;
+  /** Where the request has it. */
+  readonly path: string;
+}
+
+export function instancesIn(body: CommandBody): readonly CommandInstance[] {
+  if ('name' in body) {
+    const spec = 'spec' in body ? body.spec : undefined;
+    return [{ name: body.name, spec, path: spec === undefined ? 'key' : 'instance' }];
+  }
+  if ('items' in body) {
+    return body.items.map((item, i) => {
+      return { name: item.name, spec: 'spec' in item ? item.spec : undefined, path: `items[${i}].instance` };
+    });
+  }
+  if (!('operations' in body)) return [];
+  return body.operations.map((operation, i) => {
+    const spec = operation.kind === 'deregister' ? undefined : operation.spec;
+    return { name: operation.name, spec, path: pathOf(operation, i) };
+  });
+}
+
+function pathOf({ kind }: SessionOperation, i: number): string {
+  return `write.operations[${i}].${kind}.${kind === 'deregister' ? 'key' : 'instance'}`;
+}

@@ -1,0 +1,69 @@
+import type { Registry } from '../../../core/state-machine/interfaces.ts';
+import type { ChangeEvent } from '../../../core/state-machine/types.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import type { ListChangesAnswer, ListChangesRequest } from '../types.ts';
+
+/** A page ends with the next whole revision once it has so many bytes. */
+const fullPageBytes = apiBounds.pageBytesMax / 2;
+/** The rest of `pageBytesMax` is for the header. */
+const changesBytesMax = apiBounds.pageBytesMax - 4 * 1024;
+/** Of one change, the numbers and lengths. */
+const changeHeadBytesMax = 96;
+/**
+ * Where a revision alone is larger than a page, `next_before_revision` is this times the number of its changes that
+ * were given, plus the revision. Clients hand it back unseen, and no cluster ever has so many revisions.
+ */
+const placeUnit = 2 ** 43;
+
+/** The last changes of a service, the latest first. Examines a bounded number of changes. */
+export function readChanges(
+  state: Registry,
+  { namespace, service, id, beforeRevision, pageSize }: ListChangesRequest,
+): Omit<ListChangesAnswer, 'header'> {
+  const countMax = pageSize === 0 ? apiBounds.listPageSizeMax : pageSize;
+  const start = startOf(beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
+  const changes: ChangeEvent[] = [];
+  let bytes = 0;
+  let looked = 0;
+  let revision = 0;
+  /** Changes of this revision that were looked at, on this page and those before. */
+  let place = 0;
+  /** The changes of whole revisions, and the last of these. */
+  let whole = { count: 0, revision: 0 };
+  for (const event of state.latestChanges(namespace, service, start.before)) {
+    if (event.revision !== revision) {
+      const isFull = changes.length >= countMax || bytes >= fullPageBytes || looked >= apiBounds.discoverScanViewsMax;
+      if (isFull) return { changes, nextBeforeRevision: revision };
+      whole = { count: changes.length, revision };
+      ({ revision } = event);
+      place = 0;
+    }
+    place += 1;
+    if (revision === start.before - 1 && place <= start.place) continue;
+    looked += 1;
+    if (id !== '' && event.name.id !== id) continue;
+    bytes += bytesOf(event);
+    if (bytes > changesBytesMax) {
+      if (whole.count > 0) return { changes: changes.slice(0, whole.count), nextBeforeRevision: whole.revision };
+      return { changes, nextBeforeRevision: (place - 1) * placeUnit + revision };
+    }
+    changes.push(event);
+  }
+  return { changes, nextBeforeRevision: 0 };
+}
+
+/** Only changes before this revision, without the last ones of the revision before it that were given already. */
+function startOf(beforeRevision: number): { readonly before: number; readonly place: number } {
+  const revision = beforeRevision % placeUnit;
+  if (beforeRevision < placeUnit || revision === 0) return { before: beforeRevision, place: 0 };
+  return { before: revision + 1, place: (beforeRevision - revision) / placeUnit };
+}
+
+/** What a change takes in an answer, at most. */
+function bytesOf(event: ChangeEvent): number {
+  const { by, name } = event;
+  const reason = event.kind === 'put' ? by?.reason : event.reason;
+  const texts = [name.namespace, name.service, name.id, by?.actor, by?.origin, reason];
+  const viewBytes = event.kind === 'put' ? event.view.length : 0;
+  return texts.reduce((sum, text = '') => sum + Buffer.byteLength(text), changeHeadBytesMax + viewBytes);
+}

@@ -1,0 +1,157 @@
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { RollcallError } from '../../../base/errors.ts';
+import { type Uint64, WireWriter } from '../../../base/encoding/wire-writer.ts';
+import { encodeBody, encodeHead, joined, writePut } from '../../../core/watch/batch-encoder.ts';
+import type { WatchSink } from '../../../core/watch/types.ts';
+import { modifyRevisionOf } from '../../../core/watch/view-reader.ts';
+import type { ClusterView, Elsewhere } from '../traffic/cluster-view.ts';
+import type { RemoteRequest } from '../traffic/remote-types.ts';
+import type { WatchCreateRequest } from '../types.ts';
+
+export interface RemoteWatchParts {
+  readonly clusters: Pick<ClusterView, 'fallbackOf' | 'followElsewhere' | 'sources'>;
+  readonly clock: Clock;
+  readonly sink: WatchSink;
+  /** False from a full sink until `drained`. */
+  readonly isWritable: () => boolean;
+  readonly sender: () => { readonly member: string; readonly clusterId: string };
+  /** The watch is over; its last batch is still to be sent. */
+  readonly onEnded: (watchId: Uint64, error?: unknown) => void;
+}
+
+interface RemoteWatch {
+  readonly request: WatchCreateRequest & RemoteRequest;
+  /** Counts its batches: those of different clusters have no revision in common. */
+  revision: number;
+  /** What its last batch was made from; undefined: there was none. */
+  sent: readonly unknown[] | undefined;
+  stop: () => void;
+  timer: Timer | undefined;
+}
+
+const partBytesMax = 1024 * 1024;
+/** Between two batches of a watch: at least so long, and a millisecond for each of so many bytes. */
+const pauseMsMin = 50;
+const bytesPerPauseMs = 1_000;
+const writer = new WireWriter();
+
+/** The watches of one stream that follow a service in other clusters. Each change brings all instances again. */
+export class RemoteWatches {
+  readonly #parts: RemoteWatchParts;
+  readonly #watches = new Map<Uint64, RemoteWatch>();
+  /** Those with news that wait for the sink. */
+  readonly #held = new Set<RemoteWatch>();
+
+  constructor(parts: RemoteWatchParts) {
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#watches.size;
+  }
+
+  create(request: WatchCreateRequest & RemoteRequest): void {
+    const watch = {
+      request,
+      revision: Math.min(request.resumeRevision, 2 ** 52),
+      sent: undefined,
+      stop: () => undefined,
+      timer: undefined,
+    };
+    this.#watches.set(request.watchId, watch);
+    this.#look(watch, 0);
+  }
+
+  /** Returns whether there was such a watch. */
+  remove(watchId: Uint64): boolean {
+    const watch = this.#watches.get(watchId);
+    if (watch === undefined) return false;
+    watch.stop();
+    watch.timer?.cancel();
+    this.#held.delete(watch);
+    return this.#watches.delete(watchId);
+  }
+
+  drained(): void {
+    for (const watch of Array.from(this.#held)) if (this.#held.delete(watch)) this.#look(watch, 0);
+  }
+
+  close(): void {
+    for (const watchId of this.#watches.keys()) this.remove(watchId);
+  }
+
+  /** @param quietMs So long nothing was sent. */
+  #look(watch: RemoteWatch, quietMs: number): void {
+    const { clock, clusters, onEnded } = this.#parts;
+    const { once, progressIntervalMs, watchId } = watch.request;
+    watch.stop();
+    watch.timer?.cancel();
+    if (!this.#parts.isWritable()) return void this.#held.add(watch);
+    try {
+      const bytes = this.#send(watch, quietMs);
+      if (!this.#watches.has(watchId)) return;
+      if (once && bytes > 0) {
+        this.remove(watchId);
+        return onEnded(watchId);
+      }
+      const later = (ms: number, quiet: number): void => {
+        watch.timer?.cancel();
+        watch.timer = clock.setTimer(ms, () => this.#look(watch, quiet), { unref: true });
+      };
+      const nextMs = clock.monotonicMs() + pauseMsMin + bytes / bytesPerPauseMs;
+      watch.stop = clusters.followElsewhere(watch.request, () => {
+        watch.stop();
+        later(Math.max(0, nextMs - clock.monotonicMs()), progressIntervalMs);
+      });
+      if (progressIntervalMs > 0) later(Math.min(progressIntervalMs, 3_600_000), progressIntervalMs);
+    } catch (error) {
+      this.remove(watchId);
+      onEnded(watchId, error);
+    }
+  }
+
+  /** Returns the bytes of a batch with instances, and 0 if there was none to send. */
+  #send(watch: RemoteWatch, quietMs: number): number {
+    const { clusters, sender, sink } = this.#parts;
+    const { request } = watch;
+    const sources = clusters.sources(request);
+    // A client that has come from another member must not lose its instances.
+    if (sources.some(({ isPending }) => isPending)) return 0;
+    if (request.fallback !== true) for (const source of sources) assertKnown(source);
+    const atLeast = request.fallback === true ? (clusters.fallbackOf(request)?.atLeast ?? 0) : 0;
+    const inputs = [atLeast, ...sources.flatMap(({ gateway, instances, isStale }) => [instances, isStale, gateway])];
+    const isSame = watch.sent?.length === inputs.length && inputs.every((each, i) => each === watch.sent?.[i]);
+    if (isSame && quietMs === 0) return 0;
+    const header = { ...sender(), linearizable: false, ageMs: Math.max(0, ...sources.map(({ ageMs }) => ageMs)) };
+    const kind = isSame ? 'progress' : watch.revision === 0 ? 'snapshot' : 'reset';
+    const head = encodeHead(request.watchId, kind, isSame ? watch.revision : 0);
+    if (!isSame) watch.revision += 1;
+    watch.sent = inputs;
+    const segments = isSame ? [new Uint8Array(0)] : segmentsOf(sources, request, atLeast);
+    for (const [i, segment] of segments.entries()) {
+      const body = encodeBody(watch.revision, segment, { more: i + 1 < segments.length }, header);
+      sink.send(joined(head, body));
+    }
+    return isSame ? 0 : segments.reduce((sum, { length }) => sum + length, head.length);
+  }
+}
+
+/** Throws if this member has no instances of that cluster to answer with. */
+export function assertKnown({ cluster, instances, problem }: Elsewhere): void {
+  if (instances !== undefined) return;
+  throw new RollcallError('REMOTE_UNAVAILABLE', `cluster ${cluster}: ${problem}`, { retryAfterMs: 1_000 });
+}
+
+function segmentsOf(sources: readonly Elsewhere[], { matcher }: WatchCreateRequest, atLeast: number): Uint8Array[] {
+  const segments: Uint8Array[] = [];
+  writer.reset();
+  for (const [rank, { cluster, gateway, instances, isStale }] of sources.entries()) {
+    const own = new WireWriter().beginMessage(5).string(1, cluster).bool(2, isStale).string(3, gateway);
+    const mark = own.uint(4, atLeast).uint(5, rank).endMessage().finish();
+    for (const view of instances?.views.filter((each) => matcher.matches(each)) ?? []) {
+      writePut(writer, modifyRevisionOf(view), joined(view, mark));
+      if (writer.length > partBytesMax) segments.push(writer.finish());
+    }
+  }
+  return [...segments, writer.finish()];
+}

@@ -1,0 +1,16 @@
+import { quoted } from '../../../base/limits/field-checks.ts';
+import { invalidField } from '../../../base/errors.ts';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+
+/** The instances that one request names, each only once: the order of two changes would be unclear. */
+export class UniqueNames {
+  readonly #seen = new Set<string>();
+
+  /** @throws RollcallError INVALID_FIELD with `path` if the instance was named before. */
+  add(path: string, { namespace, service, id }: InstanceName): void {
+    // No part may hold a slash.
+    const key = `${namespace}/${service}/${id}`;
+    if (this.#seen.has(key)) throw invalidField(path, `names ${quoted(key)} again, instances must be unique`);
+    this.#seen.add(key);
+  }
+}

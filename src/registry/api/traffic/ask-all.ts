@@ -1,0 +1,27 @@
+import type { MemberId } from '../../../core/raft/types.ts';
+import type { QuestionTopic } from '../../../core/replica/questions.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { PeerMessage } from '../../../base/encoding/peer-message.ts';
+
+/** What one member has answered; undefined: nothing. */
+export interface MemberAnswer<Answer> {
+  readonly member: MemberId;
+  readonly answer: Answer | undefined;
+}
+
+/** Asks all members at once, this one included. The answers are in the order of their ids. */
+export function askAll<Question, Answer>(
+  replica: Replica,
+  topic: QuestionTopic,
+  messages: { readonly question: PeerMessage<Question>; readonly answer: PeerMessage<Answer> },
+  question: Question,
+): Promise<readonly MemberAnswer<Answer>[]> {
+  const members = [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)].toSorted();
+  const bytes = messages.question.encode(question);
+  return Promise.all(
+    members.map(async (member) => {
+      const answer = await replica.ask(member, topic, bytes);
+      return { member, answer: messages.answer.answerIn(answer) };
+    }),
+  );
+}

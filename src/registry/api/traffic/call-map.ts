@@ -1,0 +1,114 @@
+import type { Clock } from '../../../base/clock.ts';
+import { peerMessage } from '../../../base/encoding/peer-message.ts';
+import { fields, flag, listOf, text, varint } from '../../../base/encoding/record-shape.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { askAll } from './ask-all.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import type { LocalCallers } from './local-callers.ts';
+import type { GetMapAnswer, MapArrow } from './map-types.ts';
+
+type Arrows = Pick<GetMapAnswer, 'arrows' | 'truncated'>;
+
+const arrow = fields<MapArrow>({
+  caller: text,
+  identity: text,
+  target: text,
+  programs: varint,
+  reporting: varint,
+  callsPerMinute: varint,
+  errorsPerMinute: varint,
+  meanUs: varint,
+  slowestUs: varint,
+});
+
+/** One member asks another for the arrows from and to a service; for all, with ''. */
+const messages = {
+  question: peerMessage('question for the map', text),
+  answer: peerMessage('map', fields<Arrows>({ arrows: listOf(arrow, apiBounds.mapArrowsMax), truncated: flag })),
+};
+
+/** A member looks at its connections no more often, however many ask. */
+const keptMs = 1_000;
+/** Of one arrow, the numbers and lengths. */
+const arrowHeadBytesMax = 72;
+/** The rest of a page is for the header, and the members that are silent. */
+const arrowsBytesMax = apiBounds.pageBytesMax - 16 * 1024;
+
+/** Who calls whom, put together from what each member knows of its own clients. */
+export class CallMap {
+  readonly #replica: Replica;
+  #own: { readonly atMs: number; readonly arrows: readonly MapArrow[] } | undefined;
+
+  constructor(replica: Replica, callers: Pick<LocalCallers, 'arrows'>, clock: Clock) {
+    this.#replica = replica;
+    replica.onQuestion('map', async (_from, bytes) => {
+      const name = messages.question.decode(bytes);
+      const atMs = clock.monotonicMs();
+      if (this.#own === undefined || atMs - this.#own.atMs >= keptMs) {
+        this.#own = { atMs, arrows: merged(callers.arrows()) };
+      }
+      const { arrows } = this.#own;
+      const asked = name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
+      return messages.answer.encode(fitting(asked));
+    });
+  }
+
+  /** @param sees Whether the caller may read a service. */
+  async read(name: string, sees: (target: string) => boolean): Promise<Omit<GetMapAnswer, 'header'>> {
+    const answers = await askAll(this.#replica, 'map', messages, name);
+    const all = merged(answers.flatMap(({ answer }) => answer?.arrows ?? []));
+    const { arrows, truncated } = fitting(
+      all.filter(({ caller, target }) => sees(target) && (!caller || sees(caller))),
+    );
+    return {
+      arrows: arrows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
+      truncated: truncated || answers.some(({ answer }) => answer?.truncated),
+      silentMembers: answers.filter(({ answer }) => answer === undefined).map(({ member }) => member),
+    };
+  }
+}
+
+/** Callers without a name come last. */
+function keyOf({ caller, identity, target }: MapArrow): string {
+  return `${caller || `~${identity}`} ${target}`;
+}
+
+/** One for each caller and service. */
+function merged(arrows: Iterable<MapArrow>): MapArrow[] {
+  const byKey = new Map<string, MapArrow>();
+  for (const next of arrows) {
+    const key = keyOf(next);
+    const known = byKey.get(key);
+    byKey.set(key, known === undefined ? next : sum(known, next));
+  }
+  return [...byKey.values()];
+}
+
+function sum(a: MapArrow, b: MapArrow): MapArrow {
+  // Clients may report any numbers, and the sums must still be encoded.
+  const both = (name: 'callsPerMinute' | 'errorsPerMinute'): number =>
+    Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER);
+  const share = b.callsPerMinute / (a.callsPerMinute + b.callsPerMinute || 1);
+  return {
+    ...a,
+    programs: a.programs + b.programs,
+    reporting: a.reporting + b.reporting,
+    callsPerMinute: both('callsPerMinute'),
+    errorsPerMinute: both('errorsPerMinute'),
+    meanUs: Math.min(Math.round(a.meanUs + (b.meanUs - a.meanUs) * share), Number.MAX_SAFE_INTEGER),
+    slowestUs: Math.max(a.slowestUs, b.slowestUs),
+  };
+}
+
+/** All of them, or those with most errors and calls if one answer cannot have all. */
+function fitting(arrows: readonly MapArrow[]): Arrows {
+  const sorted = arrows.toSorted(
+    (a, b) => b.errorsPerMinute - a.errorsPerMinute || b.callsPerMinute - a.callsPerMinute,
+  );
+  let bytes = 0;
+  const count = sorted.findIndex(({ caller, identity, target }, i) => {
+    bytes += arrowHeadBytesMax + caller.length + target.length + Buffer.byteLength(identity);
+    return bytes > arrowsBytesMax || i === apiBounds.mapArrowsMax;
+  });
+  return count < 0 ? { arrows, truncated: false } : { arrows: sorted.slice(0, count), truncated: true };
+}

@@ -1,0 +1,95 @@
+import { type Choosable, copyLasting, idHashOf } from '../../../base/instances/choose-instances.ts';
+import { syncKey } from '../../../base/instances/copy-marks.ts';
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import {
+  metaOf,
+  placeOf,
+  routeMarkOf,
+  specOf,
+  statusOf,
+  storedConditionOf,
+} from '../../../core/state-machine/codecs/view-codec.ts';
+import type { ResolvedEndpoint } from './traffic-types.ts';
+
+/** An instance of the state, decoded as far as it takes to choose and to call it. */
+export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port' | 'version'> {
+  readonly incarnation: number;
+}
+
+/** The endpoint that a caller asks for; '': any. */
+export interface WantedEndpoint {
+  readonly endpoint: string;
+  readonly protocol: string;
+  /** Protocols, the best first. An instance with none of them is called at its first endpoint. Default: none. */
+  readonly prefer?: readonly string[];
+  /** Also instances without a port, for callers that only read addresses. Default: false. */
+  readonly maybePortless?: boolean;
+}
+
+/** Of InstanceSpec: a client of Consul has registered it. */
+const consulField = 13;
+const metadataField = 8;
+/** How an entry of the metadata begins if it marks a copy. */
+const copyMark = Buffer.from([0x0a, syncKey.length, ...Buffer.from(syncKey)]);
+/** Of an instance that reports none. */
+const defaultWeight = 100;
+
+/** @returns Undefined if the instance has no such endpoint. */
+export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate | undefined {
+  const spec = specOf(view);
+  const reader = new WireReader(spec);
+  let id = '';
+  let weight = defaultWeight;
+  let endpoint: Endpoint | undefined;
+  let isLasting = false;
+  let isCopy = false;
+  while (reader.next()) {
+    if (reader.field === consulField) isLasting = true;
+    if (reader.field === 3) id = reader.string();
+    else if (reader.field === 4 && (endpoint === undefined || wanted.prefer !== undefined)) {
+      endpoint = preferred(endpoint, readEndpoint(reader.message(), wanted), wanted);
+    } else if (reader.field === 6) weight = reader.uint();
+    else if (reader.field === metadataField) isCopy = marksCopy(reader.bytes()) || isCopy;
+    else reader.skip();
+  }
+  if (endpoint === undefined) return undefined;
+  const { version, zone } = placeOf(spec);
+  const condition = storedConditionOf(view);
+  const failure = condition?.failure ?? 0;
+  const drained = condition?.drain !== undefined;
+  const { incarnation } = metaOf(view);
+  const lasting = isCopy ? copyLasting : isLasting ? incarnation : undefined;
+  const own = { id, idHash: idHashOf(id), weight, version, zone, status: statusOf(spec), lasting };
+  return { ...own, incarnation, failure, drained, route: routeMarkOf(view), ...endpoint };
+}
+
+function preferred(
+  first: Endpoint | undefined,
+  later: Endpoint | undefined,
+  { prefer = [] }: WantedEndpoint,
+): Endpoint | undefined {
+  if (first === undefined || later === undefined) return first ?? later;
+  const best = prefer.find((protocol) => protocol === first.protocol || protocol === later.protocol);
+  return best === undefined || best === first.protocol ? first : later;
+}
+
+function marksCopy(entry: Uint8Array): boolean {
+  return entry[1] === copyMark[1] && copyMark.equals(entry.subarray(0, copyMark.length));
+}
+
+type Endpoint = Pick<ResolvedEndpoint, 'name' | 'protocol' | 'address' | 'port'>;
+
+function readEndpoint(reader: WireReader, wanted: WantedEndpoint): Endpoint | undefined {
+  let [name, protocol, address, port] = ['', '', '', 0];
+  while (reader.next()) {
+    if (reader.field === 1) name = reader.string();
+    else if (reader.field === 2) protocol = reader.string();
+    else if (reader.field === 3) address = reader.string();
+    else if (reader.field === 4) port = reader.uint();
+    else reader.skip();
+  }
+  const isNamed = wanted.endpoint === '' || wanted.endpoint === name;
+  const speaks = wanted.protocol === '' || wanted.protocol === protocol;
+  const isReached = port !== 0 || wanted.maybePortless === true;
+  return isNamed && speaks && isReached ? { name, protocol, address, port } : undefined;
+}

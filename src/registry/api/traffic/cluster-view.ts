@@ -1,0 +1,240 @@
+import type { Access } from '../../auth/access.ts';
+import type { Identity } from '../../auth/identity.ts';
+import { callableSet } from '../../../base/instances/choose-instances.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { countCallable, type Place, Recovery, withFallback } from '../../../base/instances/fallback.ts';
+import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
+import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import {
+  type FallbackPolicy,
+  fallbackOf,
+  policyOf,
+  policyTableName,
+} from '../../../core/state-machine/tables/policy-table.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { type Candidate, candidateOf } from './candidate.ts';
+import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';
+import { keyOf, type ServiceSet } from './service-sets.ts';
+import type { ServiceQuestion, ServiceView } from './service-view.ts';
+
+export interface PlacedQuestion extends ServiceQuestion, RemoteRequest {
+  /** Another cluster, or this one by its name and without a fallback. Default: this one, with its fallback. */
+  readonly cluster?: string;
+}
+
+type PlacedService = Pick<PlacedQuestion, 'cluster' | keyof RemoteRequest>;
+
+export interface ClusterViewOptions {
+  readonly view: Pick<ServiceView, 'follow' | 'read'>;
+  readonly remotes: RemoteSource;
+  readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'onApplied' | 'onReplaced' | 'state'>;
+  readonly clock: Clock;
+  readonly clusterName: string;
+  /** Default: everybody may read everything. */
+  readonly access?: Access | undefined;
+}
+
+/** Another cluster that an answer stands on. */
+export type Elsewhere = RemoteService & { readonly cluster: string };
+
+/** The last answer to a question with a fallback, and what it was made from. */
+interface Mixed {
+  readonly recovery: Recovery;
+  inputs: readonly unknown[];
+  set: ServiceSet;
+}
+
+const none: ServiceSet = { set: callableSet([]), all: [], registered: 0, callable: 0, revision: 0 };
+/** While calls come back, their shares change so often. */
+const stepMs = 1_000;
+const retryMs = 5_000;
+
+/** `ServiceView` with the other clusters: what can be called in one of them, or here and by a fallback. */
+export class ClusterView {
+  readonly #options: ClusterViewOptions;
+  readonly #remoteSets = new WeakMap<RemoteInstances, Map<string, ServiceSet>>();
+  /** The one that was not used for the longest time first. */
+  readonly #mixed = new Map<string, Mixed>();
+  /** Called when fallbacks or the other clusters have changed. */
+  readonly #onOrders = new Set<() => void>();
+
+  constructor(options: ClusterViewOptions) {
+    this.#options = options;
+    const { replica } = options;
+    let known = 0;
+    const changed = (): void => {
+      for (const listener of Array.from(this.#onOrders)) listener();
+    };
+    replica.onReplaced(changed);
+    replica.onApplied(() => {
+      const { lastChangedAt } = replica.state.table(policyTableName);
+      if (lastChangedAt !== known) changed();
+      known = lastChangedAt;
+    });
+  }
+
+  get name(): string {
+    return this.#options.clusterName;
+  }
+
+  reports(): readonly RemoteReport[] {
+    return this.#options.remotes.reports();
+  }
+
+  isOwn(cluster: string): boolean {
+    return cluster === '' || cluster === this.#options.clusterName;
+  }
+
+  isRemote(cluster: string): boolean {
+    const table = this.#options.replica.state.table(policyTableName);
+    return policyOf(table, 'remote', { namespace: '', service: cluster }) !== undefined;
+  }
+
+  /** As `read`. Throws RollcallError if the caller may not read the service here: others see only this member. */
+  of(question: PlacedQuestion, caller: Identity): ServiceSet {
+    const { access, replica } = this.#options;
+    replica.assertServing();
+    access?.check('Resolve', caller, () => [serviceTarget(question)]);
+    // All DNS callers have one identity.
+    return this.read({ ...question, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
+  }
+
+  /** Instances elsewhere have ids and zones that begin with their cluster. Those behind a gateway are left out. */
+  read(question: PlacedQuestion): ServiceSet {
+    const { cluster = '' } = question;
+    if (!this.isOwn(cluster)) return this.#setOf(this.elsewhere(cluster, question), question);
+    const own = this.#options.view.read(question);
+    const fallback = cluster === '' ? this.fallbackOf(question) : undefined;
+    return fallback === undefined ? own : this.#mix(own, fallback, question);
+  }
+
+  /** Throws INVALID_FIELD if no cluster has this name. */
+  elsewhere(cluster: string, name: RemoteRequest): Elsewhere {
+    const remote = this.#options.remotes.read(cluster, name);
+    if (remote !== undefined) return { ...remote, cluster };
+    throw invalidField('cluster', `is ${cluster}, which this cluster does not know; see \`rollcall remote list\``);
+  }
+
+  /** The other clusters of a question, in their order. A fallback passes over those that it cannot follow. */
+  sources(question: PlacedService): Elsewhere[] {
+    const { cluster = '' } = question;
+    if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, question)];
+    return this.#namedFor(question).flatMap((each) => unlessRefused(() => this.elsewhere(each, question)));
+  }
+
+  #namedFor(question: PlacedService): readonly string[] {
+    const { cluster = '' } = question;
+    return cluster === '' ? (this.fallbackOf(question)?.clusters ?? []) : [cluster];
+  }
+
+  /** A member that has just started may lack instances, and would send everybody abroad. */
+  fallbackOf(name: ServiceName): FallbackPolicy | undefined {
+    const { replica } = this.#options;
+    const fallback = fallbackOf(replica.state.table(policyTableName), name);
+    return fallback !== undefined && replica.ageMs() !== unknownAgeMs ? fallback : undefined;
+  }
+
+  /** Whether there is nothing to call only because another cluster has not answered yet. */
+  isPending(question: PlacedQuestion): boolean {
+    return this.sources(question).some(({ isPending }) => isPending) && this.read(question).set.instances.length === 0;
+  }
+
+  /** Resolves when `isPending` is over, which takes a few seconds at most. */
+  async known(question: PlacedQuestion): Promise<void> {
+    while (this.isPending(question)) {
+      await new Promise<void>((resolve) => {
+        const stop = this.follow(question, () => {
+          stop();
+          resolve();
+        });
+      });
+    }
+  }
+
+  /** Calls the reader at least once if the answer may have changed. Returns how to end that: then follow it again. */
+  follow(question: PlacedQuestion, reader: () => void): () => void {
+    const { clock, view } = this.#options;
+    const stopOthers = this.followElsewhere(question, reader);
+    if (!this.isOwn(question.cluster ?? '')) return stopOthers;
+    const stopOwn = view.follow(question, reader);
+    const isRising = this.#mixed.get(keyOf(question))?.recovery.isRising === true;
+    const timer: Timer | undefined = isRising ? clock.setTimer(stepMs, reader, { unref: true }) : undefined;
+    return () => {
+      stopOthers();
+      stopOwn();
+      timer?.cancel();
+    };
+  }
+
+  /** The same for `sources` alone. */
+  followElsewhere(question: PlacedService, reader: () => void): () => void {
+    const { clock, remotes, replica } = this.#options;
+    const listener = (): void => reader();
+    const named = this.#namedFor(question);
+    const stops = named.flatMap((cluster) => unlessRefused(() => remotes.listen(cluster, question, listener)));
+    // Nothing says when a member first hears a leader, or when it has capacity for a rejected service.
+    const isStarting = replica.ageMs() === unknownAgeMs;
+    const mustPoll = isStarting || stops.length < named.length;
+    const timer = mustPoll ? clock.setTimer(isStarting ? stepMs : retryMs, listener, { unref: true }) : undefined;
+    this.#onOrders.add(listener);
+    return () => {
+      this.#onOrders.delete(listener);
+      timer?.cancel();
+      for (const stop of stops) stop();
+    };
+  }
+
+  #setOf({ cluster, gateway, instances }: Elsewhere, question: PlacedQuestion): ServiceSet {
+    if (instances === undefined) return none;
+    const sets = this.#remoteSets.get(instances) ?? new Map<string, ServiceSet>();
+    const key = `${gateway} ${keyOf(question)}`;
+    const known = sets.get(key);
+    if (known !== undefined) return known;
+    const all = instances.views.flatMap((view): Candidate[] => {
+      const found = question.matcher.matches(view) ? candidateOf(view, question) : undefined;
+      return found === undefined
+        ? []
+        : [{ ...found, cluster, id: `${cluster}/${found.id}`, zone: `${cluster}/${found.zone}` }];
+    });
+    const set = callableSet(all);
+    const counts = { registered: all.length, callable: countCallable(set), revision: instances.revision };
+    const made = { ...(gateway === '' ? { set, all } : none), ...counts };
+    // Callers choose the questions.
+    if (sets.size >= apiBounds.remoteSetsMax) sets.clear();
+    this.#remoteSets.set(instances, sets.set(key, made));
+    return made;
+  }
+
+  #mix(own: ServiceSet, { atLeast }: FallbackPolicy, question: PlacedQuestion): ServiceSet {
+    const key = keyOf(question);
+    const mixed = this.#mixed.get(key) ?? { recovery: new Recovery(), inputs: [], set: own };
+    this.#mixed.delete(key);
+    this.#mixed.set(key, mixed);
+    const [oldest = key] = this.#mixed.keys();
+    if (this.#mixed.size > apiBounds.decodedSetsMax) this.#mixed.delete(oldest);
+    const nowMs = stepMs * Math.floor(this.#options.clock.monotonicMs() / stepMs);
+    const counted = mixed.recovery.count(own.callable, atLeast, nowMs);
+    const direct = this.sources(question).filter(({ gateway }) => gateway === '');
+    const sets = direct.map((source) => ({ ...source, ...this.#setOf(source, question) }));
+    const inputs = [own, atLeast, counted, ...sets.flatMap(({ isStale, set }) => [set, isStale])];
+    if (inputs.length === mixed.inputs.length && inputs.every((each, i) => each === mixed.inputs[i])) return mixed.set;
+    const set = withFallback(own.set, sets satisfies Place<Candidate>[], { atLeast, counted });
+    mixed.inputs = inputs;
+    mixed.set = { ...own, set, all: [...own.all, ...set.instances.filter(({ cluster }) => cluster !== undefined)] };
+    return mixed.set;
+  }
+}
+
+/** The result as a list, which is empty after a RollcallError. */
+export function unlessRefused<T>(make: () => T): T[] {
+  try {
+    return [make()];
+  } catch (error) {
+    if (error instanceof RollcallError) return [];
+    throw error;
+  }
+}

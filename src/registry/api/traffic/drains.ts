@@ -1,0 +1,87 @@
+import type { Access } from '../../auth/access.ts';
+import { InvariantError } from '../../../base/assert.ts';
+import { invalidField } from '../../../base/errors.ts';
+import { markDrained } from '../../../core/replica/mark-drained.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
+import {
+  allDrains,
+  decodeDrainResult,
+  type DrainCommand,
+  drainTableName,
+  encodeDrainCommand,
+} from '../../../core/state-machine/tables/drain-table.ts';
+import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { placeOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { hasNewName, underscore } from '../needed-feature.ts';
+import { tableChange } from '../table-change.ts';
+import type { DrainRequest, UndrainRequest } from './traffic-types.ts';
+import type { Caller } from '../types.ts';
+
+export interface DrainChange {
+  /** Whether the drain is there now, or was there before it was removed. */
+  readonly existed: boolean;
+  /** Of the last instance that was marked. */
+  readonly revision: number;
+}
+
+/**
+ * Puts or removes a drain, and then marks the instances that it covers. The order matters: instances that register in
+ * between are marked at once. Repeating it completes what another attempt has begun.
+ */
+export async function changeDrain(
+  { access, replica }: { readonly access?: Access | undefined; readonly replica: Replica },
+  request: DrainRequest | UndrainRequest,
+  caller: Caller,
+): Promise<DrainChange> {
+  const { reason, selector } = request;
+  const { actor, origin } = caller;
+  const service = { namespace: request.namespace, service: request.service };
+  const isPut = 'ttlMs' in request;
+  const method = isPut ? 'Drain' : 'Undrain';
+  await needFeature(replica, 'selector', 'callable');
+  if (hasNewName(service)) await needFeature(replica, 'service', 'service-underscore', underscore);
+  const command: DrainCommand = isPut
+    ? { kind: 'put', ...service, selector, reason, identity: actor, ttlMs: request.ttlMs }
+    : { kind: 'remove', ...service, selector };
+  if (isPut) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
+  const target = serviceTarget(service);
+  const result = await writeAllowed(access, replica, {
+    body: tableChange(drainTableName, encodeDrainCommand(command), 'selector'),
+    caller,
+    reason,
+    requestId: '',
+    subject: { method, services: () => [target], target: `${target} (${printed(selector)})` },
+  });
+  if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
+  const { revision } = await markDrained(
+    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
+    service,
+  );
+  return { existed: decodeDrainResult(result.result).outcome === 'changed', revision };
+}
+
+/** Instances that a selector covers. */
+export function countCovered(state: Registry, { namespace, service }: ServiceName, selector: DrainSelector): number {
+  const { kind, value } = selector;
+  if (kind === 'id') return state.view(namespace, service, value) === undefined ? 0 : 1;
+  const { views } = state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  return kind === 'all' ? views.length : views.filter((view) => placeOf(specOf(view))[kind] === value).length;
+}
+
+function checkRoom(state: Registry, { namespace, selector, service }: DrainRequest): void {
+  const others = [...allDrains(state.table(drainTableName))].filter((drain) => {
+    const isSame = drain.selector.kind === selector.kind && drain.selector.value === selector.value;
+    return !isSame || drain.namespace !== namespace || drain.service !== service;
+  });
+  if (others.length < apiBounds.drainsMax) return;
+  const problem = `would be one more than the ${apiBounds.drainsMax} drains that a cluster can have`;
+  throw invalidField('selector', `${problem}; end some first`);
+}
+
+function printed({ kind, value }: DrainSelector): string {
+  return kind === 'all' ? kind : `${kind} ${value}`;
+}

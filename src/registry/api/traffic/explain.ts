@@ -1,0 +1,63 @@
+import type { Replica } from '../../../core/replica/types.ts';
+import {
+  type ExplainedLease,
+  explainAnswer,
+  explainQuestion,
+  type ExplainQuestion,
+} from '../../health/explain-messages.ts';
+import type { ChecksReport } from '../../health/types.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import { nameOf } from '../../../core/watch/view-reader.ts';
+import { askAll } from './ask-all.ts';
+import type { InstanceReport } from './traffic-types.ts';
+
+/** Answers what other members ask about leases and checks that only this one knows. */
+export function answerForExplanations(replica: Replica, checks: ChecksReport): void {
+  replica.onQuestion('explain', async (_from, bytes) => {
+    const question = explainQuestion.decode(bytes);
+    const { ids, namespace, service } = question;
+    return explainAnswer.encode({
+      leases: leasesOf(replica, question),
+      checks: checks.checksOf(namespace, service, ids),
+    });
+  });
+}
+
+/**
+ * What all members know of these instances.
+ *
+ * @param replaced Those that another one stands for.
+ */
+export async function explainInstances(
+  replica: Replica,
+  { namespace, service }: ServiceName,
+  views: readonly Uint8Array[],
+  replaced: ReadonlySet<string>,
+): Promise<InstanceReport[]> {
+  const ids = views.map((view) => nameOf(view).id);
+  if (ids.length === 0) return [];
+  const messages = { question: explainQuestion, answer: explainAnswer };
+  const answers = await askAll(replica, 'explain', messages, { namespace, service, ids });
+  const leases = new Map(answers.flatMap(({ answer }) => answer?.leases ?? []).map((lease) => [lease.id, lease]));
+  const checks = answers.flatMap(({ member, answer }) => (answer?.checks ?? []).map((check) => ({ member, ...check })));
+  const checksById = new Map<string, typeof checks>();
+  for (const check of checks) checksById.set(check.id, [...(checksById.get(check.id) ?? []), check]);
+  return views.map((view, i) => {
+    const id = ids[i] ?? '';
+    const callable = isCallable(view) && !replaced.has(id);
+    return { view, callable, lease: leases.get(id), checks: checksById.get(id) ?? [] };
+  });
+}
+
+/** None unless this member leads. */
+function leasesOf(replica: Replica, { ids, namespace, service }: ExplainQuestion): ExplainedLease[] {
+  const { state } = replica;
+  return ids.flatMap((id) => {
+    const view = state.view(namespace, service, id);
+    const leaseId = view === undefined ? 0 : metaOf(view).leaseId;
+    const ageMs = leaseId === 0 ? undefined : replica.leaseAgeMs(leaseId);
+    const lease = state.lease(leaseId);
+    return ageMs === undefined || lease === undefined ? [] : [{ id, ttlMs: lease.ttlMs, ageMs: Math.floor(ageMs) }];
+  });
+}

@@ -1,0 +1,73 @@
+import { levelAllows } from '../../../base/feature-levels.ts';
+import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
+import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { askAll } from './ask-all.ts';
+import type { ListWatchersAnswer, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
+
+/** The rest of `pageBytesMax` is for the header, and the members that are silent. */
+const watchersBytesMax = apiBounds.pageBytesMax - 16 * 1024;
+/** Of one watcher, the numbers and lengths. */
+const watcherHeadBytesMax = 32;
+
+const question = peerMessage(
+  'question for watchers',
+  fields<ListWatchersRequest>({ namespace: text, service: text, behindRevision: varint }),
+);
+const progress = { identity: text, origin: text, acknowledgedRevision: varint };
+const unsaid: Shape<boolean> = { write: () => undefined, read: () => false };
+
+/** One member asks another how far the watches of a service have come there. Older members know no routes. */
+const messages = {
+  watchers: messagesWith(unsaid),
+  'route-watchers': messagesWith(flag),
+} as const;
+
+function messagesWith(obeysRoutes: Shape<boolean>): {
+  question: typeof question;
+  answer: PeerMessage<readonly Watcher[]>;
+} {
+  const watcher = fields<Watcher>({ ...progress, obeysRoutes });
+  return { question, answer: peerMessage('watchers', listOf(watcher, apiBounds.watchersPerMemberMax)) };
+}
+
+/** Answers what other members ask about the watchers of this one. */
+export function answerForWatchers(replica: Replica, sources: readonly WatcherSource[]): void {
+  for (const topic of ['watchers', 'route-watchers'] as const) {
+    replica.onQuestion(topic, async (_from, bytes) => {
+      const { behindRevision, namespace, service } = question.decode(bytes);
+      const watchers = sources
+        .flatMap((source) => [...source.progressOf(namespace, service)])
+        .filter(({ acknowledgedRevision: revision }) => behindRevision === 0 || revision < behindRevision)
+        // If there are too many, those that lag matter most.
+        .sort((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
+      return messages[topic].answer.encode(watchers.slice(0, apiBounds.watchersPerMemberMax));
+    });
+  }
+}
+
+/** Asks all members for the watches that cover a service. */
+export async function listWatchers(
+  replica: Replica,
+  request: ListWatchersRequest,
+): Promise<Omit<ListWatchersAnswer, 'header'>> {
+  const topic = levelAllows(replica.state.featureLevel, 'policies') ? 'route-watchers' : 'watchers';
+  const answers = await askAll(replica, topic, messages[topic], request);
+  const watchers = answers.flatMap(({ member, answer = [] }) => answer.map((watcher) => ({ member, ...watcher })));
+  return {
+    watchers: fittingPage(watchers),
+    silentMembers: answers.filter(({ answer }) => answer === undefined).map(({ member }) => member),
+  };
+}
+
+/** All of them, or those that lag most if one answer cannot have all. */
+export function fittingPage(watchers: ListWatchersAnswer['watchers']): ListWatchersAnswer['watchers'] {
+  const sorted = watchers.toSorted((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
+  let bytes = 0;
+  const count = sorted.findIndex(({ identity, member, origin }) => {
+    bytes += watcherHeadBytesMax + Buffer.byteLength(identity + member + origin);
+    return bytes > watchersBytesMax;
+  });
+  return count < 0 ? watchers : sorted.slice(0, count);
+}

@@ -1,0 +1,152 @@
+import type { Access } from '../../auth/access.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RollcallError } from '../../../base/errors.ts';
+import { type Holding, quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
+import type { Registry } from '../../../core/state-machine/interfaces.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import type { Follower, LeaseHolder, MapArrow, ReportCallsRequest } from './map-types.ts';
+import type { Caller } from '../types.ts';
+
+export interface LocalCallersOptions {
+  readonly state: () => Registry;
+  readonly clock: Clock;
+  /** Default: its quotas are in no metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Undefined: everybody may do everything. */
+  readonly access: Access | undefined;
+  readonly sessions: () => Iterable<LeaseHolder>;
+}
+
+interface Report extends ReportCallsRequest {
+  readonly identity: string;
+  readonly untilMs: number;
+  readonly holding: Holding;
+}
+
+/** A lease with more instances is that of a tool, which registers for others. */
+const ownInstancesMax = 8;
+/** A report counts for so long after the next one was due. */
+const lateMs = 5_000;
+const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0 };
+
+/** Knows which programs on the connections of this member follow which services. Nothing of it is in the log. */
+export class LocalCallers {
+  readonly #options: LocalCallersOptions;
+  readonly #sources: (() => Iterable<Follower>)[] = [];
+  /** The last of each connection, the oldest first. */
+  readonly #reports = new Map<string, Report>();
+  readonly #digests: SharedQuota;
+  readonly #renewers = new Map<string, LeaseHolder & { readonly atMs: number }>();
+
+  constructor(options: LocalCallersOptions) {
+    this.#options = options;
+    this.#digests = (options.quotas ?? new Quotas()).create('call_digests', apiBounds.mapDigestsMax);
+  }
+
+  addFollowers(source: () => Iterable<Follower>): void {
+    this.#sources.push(source);
+  }
+
+  renewed({ actor: identity, origin }: Caller, leaseId: number): void {
+    const renewers = this.#renewers;
+    // Connections that are still there come back with their next renewal.
+    if (renewers.size >= apiBounds.mapRenewersMax && !renewers.has(origin)) renewers.clear();
+    renewers.set(origin, { identity, origin, leaseId, atMs: this.#options.clock.monotonicMs() });
+  }
+
+  /**
+   * Returns when the program is to report again, ms.
+   *
+   * @throws RollcallError OVERLOADED
+   */
+  report(request: ReportCallsRequest, { actor: identity, origin }: Caller): number {
+    const { mapDigestsMax, mapReportMsMin, mapReportsPerSecond } = apiBounds;
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#forget(origin);
+    for (const [other, { untilMs }] of this.#reports) {
+      if (untilMs > nowMs) break;
+      this.#forget(other);
+    }
+    const digests = request.digests.filter(({ target }) => this.#may(identity, 'read', target));
+    const nextMs = Math.max(mapReportMsMin, Math.ceil((this.#reports.size * 1_000) / mapReportsPerSecond));
+    if (digests.length === 0) return nextMs;
+    const key = quotaKeyOf({ actor: identity, origin });
+    const holding = this.#digests.acquire(key, () => this.#forget(origin), digests.length);
+    if (holding === undefined) {
+      const message = `this member has ${mapDigestsMax} digests of calls, the maximum; report again later`;
+      throw new RollcallError('OVERLOADED', message, { retryAfterMs: mapReportMsMin });
+    }
+    this.#reports.set(origin, { ...request, digests, holding, identity, untilMs: nowMs + nextMs + lateMs });
+    return nextMs;
+  }
+
+  /** One for each connection and service. */
+  *arrows(): Generator<MapArrow, void, undefined> {
+    const nowMs = this.#options.clock.monotonicMs();
+    const names = this.#registrants(nowMs);
+    const seen = new Set<string>();
+    for (const [origin, { digests, identity, intervalMs, name, untilMs }] of this.#reports) {
+      if (untilMs <= nowMs) continue;
+      const caller = this.#believed(identity, name) || (names.get(`${origin} ${identity}`) ?? '');
+      names.set(`${origin} ${identity}`, caller);
+      const perMinute = (count: number): number => Math.ceil((count * 60_000) / intervalMs);
+      for (const { calls, errors, slowestUs, target, totalUs } of digests) {
+        seen.add(`${origin} ${target}`);
+        const rates = { callsPerMinute: perMinute(calls), errorsPerMinute: perMinute(errors) };
+        const times = { meanUs: calls === 0 ? 0 : Math.round(totalUs / calls), slowestUs };
+        yield {
+          caller,
+          identity: caller === '' ? identity : '',
+          target,
+          programs: 1,
+          reporting: 1,
+          ...rates,
+          ...times,
+        };
+      }
+    }
+    for (const source of this.#sources) {
+      for (const { claim = '', identity, origin, target } of source()) {
+        if (seen.size === seen.add(`${origin} ${target}`).size) continue;
+        const caller = this.#believed(identity, claim) || (names.get(`${origin} ${identity}`) ?? '');
+        yield { caller, identity: caller === '' ? identity : '', target, programs: 1, ...unreported };
+      }
+    }
+  }
+
+  /** The service that each connection keeps registered, by origin and identity. */
+  #registrants(nowMs: number): Map<string, string> {
+    const state = this.#options.state();
+    const names = new Map<string, string>();
+    const note = ({ identity, leaseId, origin }: LeaseHolder): void => {
+      const instances = state.leaseInstances(leaseId, ownInstancesMax + 1);
+      const [name, ...others] = new Set(instances.map(serviceTarget));
+      if (name === undefined || others.length > 0 || instances.length > ownInstancesMax) return;
+      const believed = this.#believed(identity, name);
+      if (believed !== '') names.set(`${origin} ${identity}`, believed);
+    };
+    for (const [origin, renewer] of this.#renewers) {
+      // Later, another program may have a connection from the same port.
+      if (nowMs - renewer.atMs < (state.lease(renewer.leaseId)?.ttlMs ?? 0)) note(renewer);
+      else this.#renewers.delete(origin);
+    }
+    for (const holder of this.#options.sessions()) note(holder);
+    return names;
+  }
+
+  /** Only who may register a service can speak for it. */
+  #believed(identity: string, name: string): string {
+    return name !== '' && this.#may(identity, 'register', name) ? name : '';
+  }
+
+  #may(identity: string, verb: 'read' | 'register', target: string): boolean {
+    const { access } = this.#options;
+    return access?.enforcement !== 'on' || access.may(identity, verb, target);
+  }
+
+  #forget(origin: string): void {
+    this.#reports.get(origin)?.holding.release();
+    this.#reports.delete(origin);
+  }
+}

@@ -1,0 +1,63 @@
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type { Header } from '../types.ts';
+
+/** The calls of one program to one service, since its last report. */
+export interface CallDigest {
+  /** `namespace/service`. */
+  readonly target: string;
+  readonly calls: number;
+  readonly errors: number;
+  readonly totalUs: number;
+  readonly slowestUs: number;
+}
+
+export interface ReportCallsRequest {
+  /** `namespace/service` of the program; '': it has no name. */
+  readonly name: string;
+  readonly intervalMs: number;
+  readonly digests: readonly CallDigest[];
+}
+
+/** The service '' stands for the whole map. */
+export type GetMapRequest = ServiceName;
+
+/** All programs of one caller that follow one service: rollcall.v1.MapArrow. */
+export interface MapArrow {
+  /** `namespace/service`; '': only `identity` is known. */
+  readonly caller: string;
+  readonly identity: string;
+  /** `namespace/service`. */
+  readonly target: string;
+  readonly programs: number;
+  /** Those of them that count their calls. */
+  readonly reporting: number;
+  readonly callsPerMinute: number;
+  readonly errorsPerMinute: number;
+  readonly meanUs: number;
+  readonly slowestUs: number;
+}
+
+export interface GetMapAnswer {
+  readonly header: Header;
+  readonly arrows: readonly MapArrow[];
+  /** Arrows with few calls are left out. */
+  readonly truncated: boolean;
+  readonly silentMembers: readonly string[];
+}
+
+/** A connection that follows a service. */
+export interface Follower {
+  readonly identity: string;
+  readonly origin: string;
+  /** `namespace/service`. */
+  readonly target: string;
+  /** The service that the client says it is. */
+  readonly claim?: string | undefined;
+}
+
+/** A connection that keeps a lease or session alive. */
+export interface LeaseHolder {
+  readonly identity: string;
+  readonly origin: string;
+  readonly leaseId: number;
+}

@@ -1,0 +1,34 @@
+import { invalidField } from '../../../base/errors.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import { checkedNamespace, checkRange, checkService } from '../../../base/limits/field-checks.ts';
+import type { GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest } from '../decoding/strict-decoder.ts';
+
+// Requests about the map, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
+// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+
+export function parseGetMap(bytes: Uint8Array): GetMapRequest {
+  const { namespace, service } = decodeRequest(tables.GetMapRequest, bytes).values;
+  if (service !== '') checkService('service', service);
+  return { namespace: checkedNamespace('namespace', namespace), service };
+}
+
+export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
+  const { values } = decodeRequest(tables.ReportCallsRequest, bytes);
+  const nameOf = (path: string, { namespace, service }: GetMapRequest): string => {
+    checkService(`${path}service`, service);
+    return serviceTarget({ namespace: checkedNamespace(`${path}namespace`, namespace), service });
+  };
+  checkRange('interval_ms', values.interval_ms, 1, Number.MAX_SAFE_INTEGER);
+  const targets = new Set<string>();
+  const digests = values.digests.map(({ values: digest }, i) => {
+    const { calls, errors, slowest_us: slowestUs, total_us: totalUs } = digest;
+    const target = nameOf(`digests[${i}].`, digest);
+    if (targets.has(target)) throw invalidField(`digests[${i}].service`, 'is there twice; add up its calls');
+    targets.add(target);
+    checkRange(`digests[${i}].errors`, errors, 0, calls);
+    return { target, calls, errors, totalUs, slowestUs };
+  });
+  return { name: values.service === '' ? '' : nameOf('', values), intervalMs: values.interval_ms, digests };
+}

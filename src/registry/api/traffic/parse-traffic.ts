@@ -1,0 +1,125 @@
+import { invalidField } from '../../../base/errors.ts';
+import type { HealthReport } from '../../health/types.ts';
+import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import {
+  checkBytesMax,
+  checkClusterName,
+  checkedNamespace,
+  checkEndpointName,
+  checkInstanceId,
+  checkOneOf,
+  checkProtocol,
+  checkRange,
+  checkReason,
+  checkService,
+} from '../../../base/limits/field-checks.ts';
+import type { Decoded } from '../decoding/message-table.ts';
+import { checkedFilter } from '../registry/parse-filter.ts';
+import { consistencyOf } from '../registry/parse-reads.ts';
+import { checkedName } from '../registry/parse-spec.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest } from '../decoding/strict-decoder.ts';
+import type {
+  DrainRequest,
+  ExplainRequest,
+  ListWatchersRequest,
+  ResolveRequest,
+  UndrainRequest,
+} from './traffic-types.ts';
+
+// Requests about callable instances, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
+// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+
+export function parseResolve(bytes: Uint8Array): ResolveRequest {
+  const values = decodeRequest(tables.ResolveRequest, bytes).values;
+  const { caller, cluster, endpoint, limit, protocol, zone } = values;
+  if (cluster !== '') checkClusterName('cluster', cluster);
+  const name = serviceOf(values);
+  if (endpoint !== '') checkEndpointName('endpoint', endpoint);
+  if (protocol !== '') checkProtocol('protocol', protocol);
+  checkBytesMax('zone', zone, apiBounds.localityBytesMax);
+  checkRange('limit', limit, 0, apiBounds.resolvedMax);
+  checkBytesMax('caller', caller, apiBounds.callerBytesMax);
+  return {
+    ...name,
+    ...(cluster !== '' && { cluster }),
+    endpoint,
+    protocol,
+    zone,
+    countMax: limit || apiBounds.resolvedMax,
+    caller,
+    consistency: consistencyOf(values.consistency),
+    minRevision: values.min_revision,
+    matcher: checkedFilter(values.filter, 'filter'),
+  };
+}
+
+export function parseExplain(bytes: Uint8Array): ExplainRequest {
+  const values = decodeRequest(tables.ExplainRequest, bytes).values;
+  const { after_id: afterId, id, page_size: pageSize } = values;
+  const name = serviceOf(values);
+  if (id !== '') checkInstanceId('id', id);
+  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  if (afterId !== '') checkInstanceId('after_id', afterId);
+  if (id !== '' && afterId !== '') throw invalidField('after_id', 'is set together with id, set only one of them');
+  return {
+    ...name,
+    id,
+    pageSize: pageSize || apiBounds.listPageSizeMax,
+    afterId,
+    consistency: consistencyOf(values.consistency),
+    minRevision: values.min_revision,
+  };
+}
+
+export function parseDrain(bytes: Uint8Array): DrainRequest {
+  const values = decodeRequest(tables.DrainRequest, bytes).values;
+  const { ttl_ms: ttlMs } = values;
+  const request = { ...serviceOf(values), selector: selectorOf(values.selector), reason: values.reason, ttlMs };
+  checkReason('reason', values.reason);
+  if (ttlMs !== 0) checkRange('ttl_ms', ttlMs, apiBounds.drainTtlMsMin, apiBounds.drainTtlMsMax);
+  return request;
+}
+
+export function parseUndrain(bytes: Uint8Array): UndrainRequest {
+  const values = decodeRequest(tables.UndrainRequest, bytes).values;
+  const request = { ...serviceOf(values), selector: selectorOf(values.selector), reason: values.reason };
+  checkReason('reason', values.reason);
+  return request;
+}
+
+export function parseListWatchers(bytes: Uint8Array): ListWatchersRequest {
+  const values = decodeRequest(tables.ListWatchersRequest, bytes).values;
+  return { ...serviceOf(values), behindRevision: values.behind_revision };
+}
+
+export function parseReportHealth(bytes: Uint8Array): HealthReport {
+  const { failing, incarnation, key } = decodeRequest(tables.ReportHealthRequest, bytes).values;
+  if (key === undefined) throw invalidField('key', 'is required');
+  return { name: checkedName(key.values, 'key'), failing, incarnation };
+}
+
+function serviceOf({ namespace, service }: ServiceName): ServiceName {
+  const name = { namespace: checkedNamespace('namespace', namespace), service };
+  checkService('service', service);
+  return name;
+}
+
+function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['selector']): DrainSelector {
+  if (selector === undefined) throw invalidField('selector', 'is required');
+  const { all, id, version, zone } = selector.values;
+  const given = { id: id || undefined, version: version || undefined, zone: zone || undefined, all: all || undefined };
+  // A selector that this version does not know would drain nothing, or too much.
+  if (selector.unknownFields > 0) throw invalidField('selector', 'has fields that this member does not know');
+  checkOneOf('selector', given);
+  if (all) return { kind: 'all', value: '' };
+  if (id !== '') {
+    checkInstanceId('selector.id', id);
+    return { kind: 'id', value: id };
+  }
+  checkBytesMax('selector.version', version, apiBounds.versionBytesMax);
+  checkBytesMax('selector.zone', zone, apiBounds.localityBytesMax);
+  return version === '' ? { kind: 'zone', value: zone } : { kind: 'version', value: version };
+}

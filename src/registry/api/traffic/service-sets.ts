@@ -1,0 +1,133 @@
+import { type CallableSet, callableSet } from '../../../base/instances/choose-instances.ts';
+import { countCallable } from '../../../base/instances/fallback.ts';
+import type { Registry } from '../../../core/state-machine/interfaces.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
+import type { ResolveRequest } from './traffic-types.ts';
+
+/** Which instances of a service callers want. */
+export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'> & WantedEndpoint;
+
+/** Those instances, ready to choose from. */
+export interface ServiceSet {
+  readonly set: CallableSet<Candidate>;
+  /** Also those that cannot be called. */
+  readonly all: readonly Candidate[];
+  readonly registered: number;
+  readonly callable: number;
+  /** Of the last change of the service. Equal on all members, and never lower than before. */
+  readonly revision: number;
+}
+
+interface KnownSet extends ServiceSet {
+  /** Every change up to this revision is in it. */
+  readonly readTo: number;
+  readonly byId: Candidates;
+}
+
+const none = callableSet<Candidate>([]);
+
+/**
+ * Keeps the instances of services decoded between calls: decoding thousands for each call would take longer than
+ * everything else. After a change, only the changed instances are decoded again.
+ */
+export class ServiceSets {
+  /** The one that was not used for the longest time first. */
+  readonly #known = new Map<string, KnownSet>();
+  #instances = 0;
+
+  /** Instances that are kept. */
+  get instances(): number {
+    return this.#instances;
+  }
+
+  /** The state was replaced: revisions say nothing about what is known. */
+  clear(): void {
+    this.#known.clear();
+    this.#instances = 0;
+  }
+
+  /** As of the present state. Use it before the next change. */
+  of(state: Registry, query: SetQuery): ServiceSet {
+    const { namespace, service } = query;
+    const key = keyOf(query);
+    const known = this.#known.get(key);
+    const [summary] = state.services(namespace, service, '', 1).services;
+    if (known !== undefined) this.#forget(key, known);
+    if (summary?.service !== service) {
+      return { set: none, all: [], registered: 0, callable: 0, revision: leftAt(state, namespace, service) };
+    }
+    const revision = summary.modifyRevision;
+    const isCurrent = known !== undefined && revision <= known.readTo;
+    const byId = isCurrent ? known.byId : (updated(state, query, known) ?? read(state, query));
+    const present = isCurrent ? known : setOf(byId, revision, state.position.revision);
+    this.#keep(key, present);
+    return present;
+  }
+
+  #keep(key: string, set: KnownSet): void {
+    this.#known.set(key, set);
+    this.#instances += set.registered;
+    for (const [oldest, { registered }] of this.#known) {
+      const isOver = this.#instances > apiBounds.decodedInstancesMax || this.#known.size > apiBounds.decodedSetsMax;
+      if (!isOver || oldest === key) return;
+      this.#known.delete(oldest);
+      this.#instances -= registered;
+    }
+  }
+
+  #forget(key: string, { registered }: KnownSet): void {
+    this.#known.delete(key);
+    this.#instances -= registered;
+  }
+}
+
+export function keyOf(query: SetQuery): string {
+  const { endpoint, matcher, maybePortless = false, namespace, prefer, protocol, service } = query;
+  return `${namespace}/${service} ${endpoint} ${protocol} ${prefer?.join() ?? ''} ${maybePortless} ${matcher.key}`;
+}
+
+/** When a service without instances has lost its last one. If that is forgotten, it was not after the history began. */
+function leftAt(state: Registry, namespace: string, service: string): number {
+  const [last] = state.latestChanges(namespace, service, state.position.revision + 1);
+  return last?.revision ?? state.historyFloor;
+}
+
+type Candidates = Map<string, Candidate>;
+
+function read(state: Registry, query: SetQuery): Candidates {
+  const { namespace, service } = query;
+  const byId: Candidates = new Map();
+  const { views } = state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  for (const view of views) {
+    const candidate = wantedOf(view, query);
+    if (candidate !== undefined) byId.set(candidate.id, candidate);
+  }
+  return byId;
+}
+
+/** Undefined: reading all of them anew is less work, or the history does not reach back. */
+function updated(state: Registry, query: SetQuery, known: KnownSet | undefined): Candidates | undefined {
+  if (known === undefined || known.readTo < state.historyFloor) return undefined;
+  const { byId, readTo } = known;
+  let changes = 0;
+  for (const event of state.changes(query.namespace, query.service, readTo, state.position.revision)) {
+    if (++changes > byId.size) return undefined;
+    const { id } = event.name;
+    const candidate = event.kind === 'put' ? wantedOf(event.view, query) : undefined;
+    if (candidate === undefined) byId.delete(id);
+    else byId.set(id, candidate);
+  }
+  return byId;
+}
+
+function wantedOf(view: Uint8Array, query: SetQuery): Candidate | undefined {
+  return query.matcher.matches(view) ? candidateOf(view, query) : undefined;
+}
+
+function setOf(byId: Candidates, revision: number, readTo: number): KnownSet {
+  const all = [...byId.values()];
+  const set = callableSet(all);
+  const callable = countCallable(set);
+  return { set, all, registered: all.length, callable, revision, readTo, byId };
+}

@@ -1,0 +1,251 @@
+import type { Access } from '../../auth/access.ts';
+import type { GuardedMethod } from '../../auth/permissions.ts';
+import { chooseInstances } from '../../../base/instances/choose-instances.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { invalidField } from '../../../base/errors.ts';
+import { calledNow } from '../../../base/instances/fallback.ts';
+import type { Random } from '../../../base/random.ts';
+import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
+import { matchAll } from '../../../core/filter/compile-filter.ts';
+import type { ChecksReport, HealthReport, HealthReports } from '../../health/types.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { drainsOf, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type { Admission } from '../admission.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import { apiBounds } from '../../../base/limits/bounds.ts';
+import { CallMap } from './call-map.ts';
+import { viewRedactor } from '../check-headers.ts';
+import type { ClusterView } from './cluster-view.ts';
+import { changeDrain, countCovered } from './drains.ts';
+import { answerForExplanations, explainInstances } from './explain.ts';
+import { needFeature } from '../caught-up.ts';
+import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
+import { answerForWatchers, listWatchers } from './list-watchers.ts';
+import type { LocalCallers } from './local-callers.ts';
+import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import { changePolicy, readPolicies } from './policies.ts';
+import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
+import { assertKnown } from '../registry/remote-watches.ts';
+import type { ServiceView } from './service-view.ts';
+import type {
+  DrainAnswer,
+  DrainRequest,
+  ExplainAnswer,
+  ExplainRequest,
+  ListPoliciesAnswer,
+  ListPoliciesRequest,
+  ListRemotesAnswer,
+  ListWatchersAnswer,
+  ListWatchersRequest,
+  ResolveAnswer,
+  ResolveRequest,
+  SetPolicyAnswer,
+  SetPolicyRequest,
+  TrafficApi,
+  UndrainAnswer,
+  UndrainRequest,
+  WatcherSource,
+} from './traffic-types.ts';
+import type { Caller } from '../types.ts';
+
+export interface TrafficApiOptions {
+  readonly replica: Replica;
+  readonly hub: WatcherSource;
+  readonly view: ServiceView;
+  readonly clusters: ClusterView;
+  readonly admission: Admission;
+  readonly random: Random;
+  /** What this member checks. */
+  readonly checks: ChecksReport;
+  readonly reports: HealthReports;
+  readonly callers: LocalCallers;
+  readonly clock: Clock;
+  /** Default: everybody may do everything. */
+  readonly access?: Access | undefined;
+}
+
+/** Views of one answer to Explain. The rest of `pageBytesMax` is for what the members and operators say of them. */
+const explainedBytesMax = apiBounds.pageBytesMax / 2;
+const linearizable: Freshness = { consistency: 'linearizable', minRevision: 0 };
+const stale: Freshness = { consistency: 'stale', minRevision: 0 };
+const noService: ServiceName = { namespace: '', service: '' };
+
+/** Says which instances can be called, and lets operators change that. */
+export class ReplicatedTrafficApi implements TrafficApi {
+  readonly #options: TrafficApiOptions;
+  readonly #watchers: WatcherSource[];
+  readonly #map: CallMap;
+
+  constructor(options: TrafficApiOptions) {
+    const { checks, hub, replica } = options;
+    this.#options = options;
+    this.#watchers = [hub];
+    this.#map = new CallMap(replica, options.callers, options.clock);
+    answerForWatchers(replica, this.#watchers);
+    answerForExplanations(replica, checks);
+  }
+
+  /** Drains wait for the clients of this front end too. */
+  addWatchers(source: WatcherSource): void {
+    this.#watchers.push(source);
+  }
+
+  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer> {
+    const { clusters } = this.#options;
+    const question = { ...request, quotaKey: quotaKeyOf(caller) };
+    const attempt = (): Promise<ResolveAnswer | undefined> =>
+      this.#read('Resolve', request, request, caller, () =>
+        clusters.isPending(question) ? undefined : this.#resolved(request),
+      );
+    // It waits outside the admission: a slow cluster elsewhere must not keep others from reading here.
+    const again = (): Promise<ResolveAnswer> => clusters.known(question).then(() => this.resolve(request, caller));
+    return attempt().then((answer) => answer ?? again());
+  }
+
+  #resolved(request: ResolveRequest): ResolveAnswer {
+    const { clusters, random, replica } = this.#options;
+    const { cluster, consistency, countMax, namespace, service, zone } = request;
+    const { set, registered, callable } = clusters.read(request);
+    const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
+    const parts = calledNow(set.parts);
+    const answer = {
+      header: readHeader(replica, consistency),
+      endpoints: set.instances.length === 0 ? [] : chooseInstances({ parts }, { zone, seed, countMax }),
+      degraded: set.degraded,
+      known: set.instances.length > 0 || replica.state.isKnown(namespace, service),
+      registered,
+      callable,
+    };
+    if (cluster === undefined) return answer;
+    if (clusters.isOwn(cluster)) return { ...answer, place: { cluster, gateway: '', isStale: false } };
+    const there = clusters.elsewhere(cluster, request);
+    assertKnown(there);
+    const header = { ...answer.header, consistency: 'stale', ageMs: there.ageMs } as const;
+    return { ...answer, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
+  }
+
+  explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer> {
+    return this.#read('Explain', request, request, caller, async () => {
+      const { access, replica, view } = this.#options;
+      const { state } = replica;
+      const { namespace, service, id, pageSize, afterId, consistency } = request;
+      const one = id === '' ? undefined : state.view(namespace, service, id);
+      const { views, more } =
+        id === ''
+          ? state.views(namespace, service, afterId, pageSize, explainedBytesMax)
+          : { views: one === undefined ? [] : [one], more: false };
+      const whole = view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
+      const fallback = fallbackReport(this.#options.clusters, { namespace, service, quotaKey: quotaKeyOf(caller) });
+      const answer = {
+        ...(fallback && { fallback }),
+        header: readHeader(replica, consistency),
+        known: fallback !== undefined || state.isKnown(namespace, service),
+        more,
+        degraded: whole.set.degraded,
+        drains: [...drainsOf(state.table(drainTableName), namespace, service)],
+      };
+      const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
+      // Everything above is of one revision; only the reports of the members come later.
+      return { ...answer, instances: await explainInstances(replica, request, shown, whole.set.replaced) };
+    });
+  }
+
+  drain(request: DrainRequest, caller: Caller): Promise<DrainAnswer> {
+    const { admission, replica } = this.#options;
+    return admission.run('write', caller, async () => {
+      const { revision } = await changeDrain(this.#options, request, caller);
+      await replica.waitForRevision(revision);
+      const instances = countCovered(replica.state, request, request.selector);
+      return { header: writeHeader(replica, revision), instances };
+    });
+  }
+
+  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer> {
+    const { admission, replica } = this.#options;
+    return admission.run('write', caller, async () => {
+      const { existed, revision } = await changeDrain(this.#options, request, caller);
+      return { header: writeHeader(replica, revision), existed };
+    });
+  }
+
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+    const { admission, replica } = this.#options;
+    return admission.run('write', caller, async () => {
+      const { existed, revision } = await changePolicy(this.#options, request, caller);
+      return { header: writeHeader(replica, revision), existed };
+    });
+  }
+
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+    if (!this.#options.clusters.isOwn(request.service)) return this.setPolicy(request, caller);
+    return Promise.reject(invalidField('name', 'is the name of this cluster; choose another one'));
+  }
+
+  listRemotes(_request: void, caller: Caller): Promise<ListRemotesAnswer> {
+    const { access, clusters, replica } = this.#options;
+    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    return this.#read('ListRemotes', noService, stale, caller, () => {
+      const { remoteListedMax } = apiBounds;
+      const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
+      const active = activeFallbacks(clusters, seen).slice(0, remoteListedMax);
+      const remotes = seen.map((report) => ({ ...report, services: report.services.slice(0, remoteListedMax) }));
+      return { header: readHeader(replica, 'stale'), clusterName: clusters.name, remotes, active };
+    });
+  }
+
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer> {
+    const { access, replica } = this.#options;
+    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    return this.#read('ListPolicies', request, request, caller, () => {
+      return { header: readHeader(replica, request.consistency), policies: readPolicies(replica.state, request, sees) };
+    });
+  }
+
+  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer> {
+    const { replica } = this.#options;
+    return this.#read('ListWatchers', request, linearizable, caller, async () => {
+      return { header: readHeader(replica, 'linearizable'), ...(await listWatchers(replica, request)) };
+    });
+  }
+
+  reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number> {
+    return this.#read('ReportCalls', noService, stale, caller, () => this.#options.callers.report(request, caller));
+  }
+
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer> {
+    const { access, replica } = this.#options;
+    return this.#read('GetMap', request, stale, caller, async () => {
+      // Older members do not know the question.
+      await needFeature(replica, 'service', 'policies', 'asks for the map');
+      const name = request.service === '' ? '' : serviceTarget(request);
+      const found = await this.#map.read(name, (target) => access?.sees(caller, target) ?? true);
+      return { header: readHeader(replica, 'stale'), ...found };
+    });
+  }
+
+  reportHealth(report: HealthReport, caller: Caller): Promise<number> {
+    const { access, admission, replica, reports } = this.#options;
+    // A report keeps an instance callable, as a renewal keeps it registered.
+    return admission.run('renewal', caller, async () => {
+      await needFeature(replica, 'key', 'callable');
+      access?.check('ReportHealth', caller, () => [serviceTarget(report.name)]);
+      return (await reports.report(report)).ttlMs;
+    });
+  }
+
+  #read<Answer>(
+    method: GuardedMethod,
+    service: ServiceName,
+    freshness: Freshness,
+    caller: Caller,
+    read: () => Answer | Promise<Answer>,
+  ): Promise<Answer> {
+    const { access, admission, replica } = this.#options;
+    return admission.run('read', caller, async () => {
+      await untilFresh(replica, freshness);
+      access?.check(method, caller, () => (service.service === '' ? [] : [serviceTarget(service)]));
+      return read();
+    });
+  }
+}

@@ -1,0 +1,182 @@
+import type { ViewMatcher } from '../../../core/filter/types.ts';
+import type { HealthReport, CheckReport } from '../../health/types.ts';
+import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
+import type { Freshness } from '../fresh-state.ts';
+import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { RemoteReport } from './remote-types.ts';
+import type { Caller, Header } from '../types.ts';
+
+export interface ResolveRequest extends ServiceName, Freshness {
+  /** Name of the endpoint; '': any. */
+  readonly endpoint: string;
+  /** Of the endpoint; '': any. */
+  readonly protocol: string;
+  /** The caller's own; '' if unknown. */
+  readonly zone: string;
+  readonly countMax: number;
+  /** Who wants the same instances each time; '': another order each time. */
+  readonly caller: string;
+  readonly matcher: ViewMatcher;
+  /** As in PlacedQuestion. */
+  readonly cluster?: string;
+}
+
+/** An instance with the endpoint at which to call it. */
+export interface ResolvedEndpoint {
+  /** Of the instance. */
+  readonly id: string;
+  readonly address: string;
+  readonly port: number;
+  readonly protocol: string;
+  readonly name: string;
+  readonly weight: number;
+  readonly zone: string;
+  readonly version: string;
+  /** Absent: this one. */
+  readonly cluster?: string;
+}
+
+export interface ResolveAnswer {
+  readonly header: Header;
+  readonly endpoints: readonly ResolvedEndpoint[];
+  /** It has instances that only a failing check keeps out. */
+  readonly degraded: boolean;
+  readonly known: boolean;
+  /** Instances that match the request. */
+  readonly registered: number;
+  /** Those of them that are callable. */
+  readonly callable: number;
+  /** If the request names a cluster. */
+  readonly place?: { readonly cluster: string; readonly gateway: string; readonly isStale: boolean };
+}
+
+/** Where the calls to a service with a fallback go: rollcall.v1.FallbackReport. */
+export interface FallbackReport extends ServiceName {
+  readonly atLeast: number;
+  readonly callable: number;
+  readonly places: readonly {
+    readonly cluster: string;
+    readonly percent: number;
+    readonly callable: number;
+    readonly problem: string;
+    readonly hasGateway: boolean;
+  }[];
+}
+
+export interface ListRemotesAnswer {
+  readonly header: Header;
+  readonly clusterName: string;
+  readonly remotes: readonly RemoteReport[];
+  readonly active: readonly FallbackReport[];
+}
+
+export interface ExplainRequest extends ServiceName, Freshness {
+  /** '': all instances. */
+  readonly id: string;
+  readonly pageSize: number;
+  readonly afterId: string;
+}
+
+export interface InstanceReport {
+  /** Encoded InstanceView. It belongs to the state: do not change it. */
+  readonly view: Uint8Array;
+  readonly callable: boolean;
+  readonly lease: { readonly ttlMs: number; readonly ageMs: number } | undefined;
+  readonly checks: readonly (CheckReport & { readonly member: string })[];
+}
+
+export interface ExplainAnswer {
+  readonly header: Header;
+  readonly known: boolean;
+  readonly instances: readonly InstanceReport[];
+  readonly more: boolean;
+  readonly degraded: boolean;
+  readonly drains: readonly Drain[];
+  readonly fallback?: FallbackReport;
+}
+
+export interface DrainRequest extends ServiceName {
+  readonly selector: DrainSelector;
+  readonly reason: string;
+  /** 0: until it is ended. */
+  readonly ttlMs: number;
+}
+
+export interface DrainAnswer {
+  /** Of the last change: whoever has acknowledged it does not call the instances any more. */
+  readonly header: Header;
+  /** That are covered now. */
+  readonly instances: number;
+}
+
+export type UndrainRequest = Omit<DrainRequest, 'ttlMs'>;
+
+export interface UndrainAnswer {
+  readonly header: Header;
+  readonly existed: boolean;
+}
+
+export interface SetPolicyRequest extends ServiceName {
+  /** An empty one removes the policy of its kind. */
+  readonly policy: Policy;
+  readonly reason: string;
+}
+
+export type SetPolicyAnswer = UndrainAnswer;
+
+/** The service '' stands for all services of all namespaces. */
+export interface ListPoliciesRequest extends ServiceName, Freshness {
+  readonly history: boolean;
+}
+
+export interface ListPoliciesAnswer {
+  readonly header: Header;
+  readonly policies: readonly PolicyRecord[];
+}
+
+export interface ListWatchersRequest extends ServiceName {
+  /** Only watchers that have not acknowledged this revision; 0: all. */
+  readonly behindRevision: number;
+}
+
+export interface Watcher {
+  /** Who watches, as `cert:web`. */
+  readonly identity: string;
+  /** Its address and port. */
+  readonly origin: string;
+  /** 0: it has acknowledged nothing. */
+  readonly acknowledgedRevision: number;
+  readonly obeysRoutes: boolean;
+}
+
+/** A front end whose clients keep the instances of services. */
+export interface WatcherSource {
+  progressOf(namespace: string, service: string): Iterable<Watcher>;
+}
+
+export interface ListWatchersAnswer {
+  readonly header: Header;
+  readonly watchers: readonly (Watcher & { readonly member: string })[];
+  /** Members that did not answer. */
+  readonly silentMembers: readonly string[];
+}
+
+/** Which instances of a service can be called, and why. */
+export interface TrafficApi {
+  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer>;
+  explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer>;
+  drain(request: DrainRequest, caller: Caller): Promise<DrainAnswer>;
+  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer>;
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer>;
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
+  listRemotes(request: void, caller: Caller): Promise<ListRemotesAnswer>;
+  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
+  /** Resolves with the time after which the program is to report again. */
+  reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer>;
+  /** Resolves with the time within which the next report must come. */
+  reportHealth(report: HealthReport, caller: Caller): Promise<number>;
+}

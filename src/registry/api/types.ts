@@ -1,0 +1,457 @@
+import type {
+  MembershipOrder,
+  RecordedMember,
+  RecordedMembership,
+} from '../../core/replica/membership/cluster-admin.ts';
+import type { BackupPart, ReplicaStatus } from '../../core/replica/types.ts';
+import type { Identity } from '../auth/identity.ts';
+import type { CallSpan } from '../../base/call-span.ts';
+import type { RollcallError } from '../../base/errors.ts';
+import type { Uint64 } from '../../base/encoding/wire-writer.ts';
+import type { ViewMatcher } from '../../core/filter/types.ts';
+import type { NamespaceSummary, ServiceSummary } from '../../core/state-machine/interfaces.ts';
+import type { Enforcement, ListedToken, Role, Rule, Verb } from '../../core/state-machine/tables/access-table.ts';
+import type {
+  BatchOutcome,
+  ChangeEvent,
+  InstanceName,
+  Lifetime,
+  LostInstance,
+  SessionOutcome,
+} from '../../core/state-machine/types.ts';
+import type { WatchSink, WatchSpec } from '../../core/watch/types.ts';
+
+/** Who calls and from where, as the front end saw it. */
+export interface Caller extends Identity {
+  /** Remote address and port, which identify an open connection. */
+  readonly origin: string;
+  /**
+   * The deadline of the call, by the member's monotonic clock, if it has one. The leader gets it too, and proposes
+   * nothing after it.
+   */
+  readonly deadlineMs?: number | undefined;
+  /** The caller's address for other machines, if the member can see it. */
+  readonly address?: () => string | undefined;
+  /** Of a call that is traced. */
+  readonly span?: CallSpan | undefined;
+}
+
+/**
+ * A spec that was decoded strictly and whose every field is within its bounds. `bytes` is what the client sent, with
+ * the metadata in order of its keys.
+ */
+export interface CheckedSpec {
+  readonly name: InstanceName;
+  readonly bytes: Uint8Array;
+  /** Fields this version does not know; kept in `bytes`, counted in metrics. */
+  readonly unknownFields: number;
+}
+
+export type Consistency = 'linearizable' | 'stale';
+
+export interface Header {
+  readonly revision: number;
+  readonly member: string;
+  readonly clusterId: string;
+  readonly consistency: Consistency;
+  readonly ageMs: number;
+}
+
+export interface RegisterRequest {
+  readonly spec: CheckedSpec;
+  /** The spec as the client sent it, if defaults were added here. */
+  readonly asked?: Uint8Array;
+  readonly lifetime: Lifetime;
+  readonly ifAbsent: boolean;
+  readonly ifIncarnation: number;
+  readonly requestId: string;
+}
+export interface RegisterAnswer {
+  readonly header: Header;
+  readonly incarnation: number;
+  readonly leaseId: number;
+  readonly ttlMs: number;
+  readonly replaced: boolean;
+  /** The registered spec, if defaults were added here. */
+  readonly chosen?: Uint8Array;
+}
+export interface BatchRegisterItem {
+  readonly spec: CheckedSpec;
+  readonly ifAbsent: boolean;
+  readonly ifIncarnation: number;
+  readonly keepEqual: boolean;
+}
+export interface BatchRegisterRequest {
+  readonly items: readonly BatchRegisterItem[];
+  readonly lifetime: Lifetime;
+  readonly requestId: string;
+}
+export interface BatchRegisterAnswer {
+  readonly header: Header;
+  readonly leaseId: number;
+  readonly ttlMs: number;
+  readonly results: readonly BatchOutcome[];
+}
+export interface UpdateRequest {
+  readonly spec: CheckedSpec;
+  readonly incarnation: number;
+  /** 0: no condition. */
+  readonly ifModifyRevision: number;
+  readonly requestId: string;
+}
+export interface SetStatusRequest {
+  readonly name: InstanceName;
+  /** As rollcall.v1.InstanceStatus numbers it. */
+  readonly status: number;
+  readonly incarnation: number;
+  readonly requestId: string;
+}
+export interface UpdateAnswer {
+  readonly header: Header;
+  readonly changed: boolean;
+}
+export interface DeregisterRequest {
+  readonly name: InstanceName;
+  readonly incarnation: number;
+  readonly requestId: string;
+  readonly reason: string;
+}
+export interface DeregisterAnswer {
+  readonly header: Header;
+  readonly existed: boolean;
+}
+export interface GrantLeaseRequest {
+  readonly ttlMs: number;
+  readonly requestId: string;
+}
+export interface GrantLeaseAnswer {
+  readonly header: Header;
+  readonly leaseId: number;
+  readonly ttlMs: number;
+}
+export interface RevokeLeaseRequest {
+  readonly leaseId: number;
+  readonly requestId: string;
+  readonly reason: string;
+}
+export interface RevokeLeaseAnswer {
+  readonly header: Header;
+  readonly existed: boolean;
+  readonly instances: number;
+}
+export interface RenewLeaseRequest {
+  readonly leaseId: number;
+  /** The cluster of the lease; '' if the client does not know it. */
+  readonly clusterId: string;
+}
+export interface GetLeaseRequest {
+  readonly leaseId: number;
+  readonly consistency: Consistency;
+  readonly minRevision: number;
+}
+export interface GetLeaseAnswer {
+  readonly header: Header;
+  readonly ttlMs: number;
+  readonly instances: number;
+  readonly isSession: boolean;
+}
+export interface RenewAnswer {
+  readonly leaseId: number;
+  readonly status: 'renewed' | 'unknown' | 'unavailable';
+  readonly ttlMs: number;
+}
+export interface DiscoverRequest {
+  readonly namespace: string;
+  readonly service: string;
+  readonly consistency: Consistency;
+  readonly minRevision: number;
+  /** 0: as many as fit. */
+  readonly pageSize: number;
+  readonly pageToken: string;
+  readonly matcher: ViewMatcher;
+}
+export interface DiscoverAnswer {
+  readonly header: Header;
+  readonly known: boolean;
+  /** Encoded InstanceViews, in byte order of ids. They belong to the state: do not change them. */
+  readonly views: readonly Uint8Array[];
+  readonly nextPageToken: string;
+  readonly firstRevision: number;
+}
+export interface ListServicesRequest {
+  readonly namespace: string;
+  readonly prefix: string;
+  readonly consistency: Consistency;
+  readonly minRevision: number;
+  readonly pageSize: number;
+  readonly pageToken: string;
+}
+export interface ListServicesAnswer {
+  readonly header: Header;
+  readonly services: readonly ServiceSummary[];
+  readonly nextPageToken: string;
+  readonly firstRevision: number;
+}
+export type ListNamespacesRequest = Omit<ListServicesRequest, 'namespace'>;
+export interface ListNamespacesAnswer {
+  readonly header: Header;
+  readonly namespaces: readonly NamespaceSummary[];
+  readonly nextPageToken: string;
+  readonly firstRevision: number;
+}
+export interface ListChangesRequest {
+  readonly namespace: string;
+  readonly service: string;
+  /** '': of all instances. */
+  readonly id: string;
+  readonly consistency: Consistency;
+  readonly minRevision: number;
+  readonly pageSize: number;
+  /** 0: the latest. */
+  readonly beforeRevision: number;
+}
+export interface ListChangesAnswer {
+  readonly header: Header;
+  /** The latest first. */
+  readonly changes: readonly ChangeEvent[];
+  /** 0: there is nothing before. */
+  readonly nextBeforeRevision: number;
+}
+
+export interface WatchCreateRequest extends Omit<WatchSpec, 'linearizable' | 'replaces'> {
+  /** The cluster of `resumeRevision`; '' if the client does not know it. */
+  readonly clusterId: string;
+  readonly consistency: Consistency;
+  /** Follow the service in this other cluster. */
+  readonly cluster?: string;
+  /** Follow it in the clusters of its fallback. */
+  readonly fallback?: boolean;
+}
+
+/**
+ * One client's watch stream. `create` returns at once; an error of one watch ends that watch. If the id is in use, the
+ * existing watch ends too. If the client does not read the ends of its watches, `create` throws RollcallError
+ * OVERLOADED, and the front end ends the stream.
+ */
+export interface WatchSession {
+  create(request: WatchCreateRequest): void;
+  cancel(watchId: Uint64): void;
+  /** An ack of what was not sent ends that watch with INVALID_FIELD. */
+  ack(watchId: Uint64, revision: number): void;
+  drained(): void;
+  close(): void;
+  /** No watch is open or being opened, and all is sent: a client that has closed its side is then done. */
+  readonly idle: boolean;
+  /** Called when `idle` becomes true. */
+  onIdle(listener: () => void): void;
+}
+
+/** The first message of a session's stream. */
+export interface SessionOpenRequest {
+  /** 0: a new session. */
+  readonly sessionId: number;
+  readonly ttlMs: number;
+  readonly requestId: string;
+  /** Which of its streams this is, above 1; 0 with a new session. */
+  readonly attachment: number;
+  /** The cluster of `sessionId`; '' if the client does not know it. */
+  readonly clusterId: string;
+}
+
+/** What follows on it. */
+export type SessionMessage =
+  | {
+      readonly kind: 'write';
+      readonly sequence: number;
+      readonly operations: readonly CheckedOperation[];
+    }
+  | { readonly kind: 'ping'; readonly pingId: Uint64 };
+
+export type CheckedOperation =
+  | {
+      readonly kind: 'register';
+      readonly spec: CheckedSpec;
+      readonly restore: boolean;
+      readonly ownIncarnation: number;
+    }
+  | { readonly kind: 'update'; readonly spec: CheckedSpec; readonly incarnation: number }
+  | { readonly kind: 'deregister'; readonly name: InstanceName; readonly incarnation: number; readonly reason: string };
+
+/** What a session's stream is sent. */
+export type SessionAnswer =
+  | {
+      readonly kind: 'opened';
+      readonly header: Header;
+      readonly sessionId: number;
+      readonly ttlMs: number;
+      readonly lastSequence: number;
+      readonly instances: number;
+      readonly moreLost: boolean;
+    }
+  | {
+      readonly kind: 'written';
+      readonly header: Header;
+      readonly sequence: number;
+      readonly results: readonly SessionResult[];
+    }
+  | { readonly kind: 'pong'; readonly pingId: Uint64; readonly renewed: boolean }
+  | { readonly kind: 'lost'; readonly lost: LostInstance }
+  /** The member is about to stop. */
+  | { readonly kind: 'going' };
+
+/** `message` is '' but for what was refused. */
+export interface SessionResult extends SessionOutcome {
+  readonly message: string;
+}
+
+/** Where a session's answers go. */
+export interface SessionSink {
+  send(answer: SessionAnswer): void;
+  /** The stream is over: with an error, or undefined after the client's half-close was carried out. Called once. */
+  end(error: RollcallError | undefined): void;
+}
+
+/**
+ * One stream of a session. Handles writes one after the other, and pings in parallel. While `full` is true, the front
+ * end must not read more until `onRoom` calls its listener.
+ */
+export interface SessionCall {
+  receive(message: SessionMessage): void;
+  /** The client has closed its side: finishes its writes, then ends the session and removes its instances. */
+  halfClose(): void;
+  /** The stream broke. Sends nothing more, but finishes writes in progress, and the session stays alive. */
+  close(): void;
+  readonly full: boolean;
+  onRoom(listener: () => void): void;
+}
+
+/**
+ * The use cases behind every front end. Requests are parsed (form and bounds checked by the functions of
+ * api/parse-*.ts) before they come here. All promises reject with RollcallError only; anything else is a broken
+ * invariant.
+ */
+export interface RegistryApi {
+  register(request: RegisterRequest, caller: Caller): Promise<RegisterAnswer>;
+  batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterAnswer>;
+  update(request: UpdateRequest, caller: Caller): Promise<UpdateAnswer>;
+  setStatus(request: SetStatusRequest, caller: Caller): Promise<UpdateAnswer>;
+  deregister(request: DeregisterRequest, caller: Caller): Promise<DeregisterAnswer>;
+  grantLease(request: GrantLeaseRequest, caller: Caller): Promise<GrantLeaseAnswer>;
+  revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseAnswer>;
+  /** Never rejects for a single lease: says 'unavailable' for it. */
+  renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewAnswer[]>;
+  /** Renews one lease and resolves with its time to live. Rejects if it does not exist or no leader confirms it. */
+  renewLease(request: RenewLeaseRequest, caller: Caller): Promise<number>;
+  getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseAnswer>;
+  /** Whether this is the id of another cluster; false if either is unknown. */
+  isOfAnother(clusterId: string): boolean;
+  discover(request: DiscoverRequest, caller: Caller): Promise<DiscoverAnswer>;
+  listServices(request: ListServicesRequest, caller: Caller): Promise<ListServicesAnswer>;
+  listNamespaces(request: ListNamespacesRequest, caller: Caller): Promise<ListNamespacesAnswer>;
+  listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesAnswer>;
+  openSession(request: SessionOpenRequest, sink: SessionSink, caller: Caller): SessionCall;
+  openWatch(sink: WatchSink, caller: Caller): WatchSession;
+}
+
+/** One member as the asked one sees it. */
+export interface MemberStatus {
+  readonly memberId: string;
+  readonly peerAddress: string;
+  /** '' where not known. */
+  readonly clientAddress: string;
+  readonly reachable: boolean;
+  /** Only if the answering member leads. */
+  readonly matchIndex: number;
+  readonly replicationState: string;
+  /** Since its last message; 0 for the asked member, its uptime for one never heard. */
+  readonly lastContactMs: number;
+  /** Undefined before the member knows of a cluster. */
+  readonly kind: RecordedMember['kind'] | undefined;
+}
+
+export interface ClusterStatus {
+  readonly replica: ReplicaStatus;
+  /** By member id, the asked member included. */
+  readonly members: readonly MemberStatus[];
+  readonly version: string;
+  readonly instances: number;
+  readonly services: number;
+  readonly leases: number;
+  readonly sessions: number;
+  readonly watches: number;
+  /** Streams of sessions that are open on this member. */
+  readonly sessionStreams: number;
+  readonly configKeys: number;
+  /** With former versions. */
+  readonly configBytes: number;
+  /** Unix ms; 0: the member has no certificate. */
+  readonly certificateExpiresMs: number;
+}
+
+/** What an operator asks. */
+export interface ClusterApi {
+  /** What this member knows, at once, also without a leader. */
+  status(caller: Caller): ClusterStatus;
+  /** Who belongs to the cluster as the log of this member has it, at once, also without a leader. */
+  listMembers(caller: Caller): Promise<RecordedMembership>;
+  /** Resolves once the change is committed and in force. */
+  changeMembership(request: ChangeMembershipRequest, caller: Caller): Promise<RecordedMembership>;
+  /** '': to the member that is furthest. Resolves with who leads then. */
+  transferLeadership(to: string, caller: Caller): Promise<string>;
+  /** The whole state as a file, in parts. */
+  backup(caller: Caller, isStale?: boolean): AsyncIterable<BackupPart>;
+}
+
+export interface ChangeMembershipRequest {
+  readonly order: MembershipOrder;
+  readonly force: boolean;
+  /** For people; may be empty. */
+  readonly reason: string;
+}
+
+export interface WhoAmIRequest {
+  /** Undefined: no question. */
+  readonly right: ({ readonly verb: Verb } & Pick<Rule, 'kind' | 'name'>) | undefined;
+}
+
+export interface WhoAmIAnswer {
+  readonly clusterId: string;
+  readonly actor: string;
+  /** Unix ms; 0: never. */
+  readonly expiresMs: number;
+  readonly enforcement: Enforcement;
+  readonly allowed: boolean;
+  readonly problem: string;
+}
+
+export interface CreateTokenRequest {
+  readonly name: string;
+  /** 0: until it is revoked. */
+  readonly ttlMs: number;
+  /** SHA-256, 64 hexadecimal digits. */
+  readonly hash: string;
+  /** The name has a token, and this is a further one. */
+  readonly renew: boolean;
+}
+
+/** All tokens of a name, or one token. */
+export type RevokeTokenRequest = { readonly name: string } | { readonly id: string };
+
+/** Who may do what. Each call but the first is for administrators. */
+export interface AccessApi {
+  whoAmI(request: WhoAmIRequest, caller: Caller): Promise<WhoAmIAnswer>;
+  listRoles(caller: Caller): Promise<{ readonly roles: readonly NamedRole[]; readonly enforcement: Enforcement }>;
+  /** Resolves with whether it was another. */
+  putRole(role: NamedRole, caller: Caller): Promise<boolean>;
+  /** Resolves with whether it existed. */
+  deleteRole(name: string, caller: Caller): Promise<boolean>;
+  listTokens(caller: Caller): Promise<readonly ListedToken[]>;
+  /** Resolves with when it expires, Unix ms; 0: never. */
+  createToken(request: CreateTokenRequest, caller: Caller): Promise<number>;
+  /** Resolves with whether it existed. */
+  revokeToken(request: RevokeTokenRequest, caller: Caller): Promise<boolean>;
+  /** Resolves with whether it was another. */
+  setEnforcement(enforcement: Enforcement, caller: Caller): Promise<boolean>;
+}
+
+export type NamedRole = Role & { readonly name: string };

@@ -1,0 +1,389 @@
+import { must } from '../../base/assert.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { levelAllows } from '../../base/feature-levels.ts';
+import { hashOfToken } from '../../base/security/token-text.ts';
+import type { Registry } from '../../core/state-machine/interfaces.ts';
+import {
+  accessRevision,
+  accessTableName,
+  type Enforcement,
+  enforcementIn,
+  type RecordKind,
+  rolesIn,
+  type Rule,
+  tokenIn,
+  type Verb,
+} from '../../core/state-machine/tables/access-table.ts';
+import { anonymous, type Identity } from './identity.ts';
+import { type GuardedMethod, type MethodName, type Permission, type Permissions, permissions } from './permissions.ts';
+
+/** A change that a caller has made. */
+export interface AccessChange {
+  readonly method: MethodName;
+  readonly actor: string;
+  readonly origin: string;
+  /** What has changed, for people. */
+  readonly target: string;
+  readonly revision: number;
+  readonly reason: string;
+}
+
+/** A call that was refused, or would be. */
+export interface AccessRefusal {
+  readonly method: MethodName;
+  readonly actor: string;
+  readonly origin: string;
+  /** The service, or the beginning of names and `*`; '' for none. */
+  readonly target: string;
+  readonly error: RollcallError;
+  /** False: rights are on trial, and the call goes on. */
+  readonly isEnforced: boolean;
+}
+
+export interface AccessOptions {
+  readonly state: () => Registry;
+  /** Identities that may do everything, whatever the rules are. */
+  readonly administrators: readonly string[];
+  /** This member has just started, and may lack rules and tokens of its cluster. Default: never. */
+  readonly isBehind?: () => boolean;
+  /** Whether the cluster has removed the member that a certificate names. Default: never. */
+  readonly isRemoved?: (memberId: string) => boolean;
+  /** Unix ms. */
+  readonly wallMs: () => number;
+  readonly onRefused: (refusal: AccessRefusal) => void;
+  readonly onChanged: (change: AccessChange) => void;
+}
+
+interface Rules {
+  readonly revision: number;
+  readonly enforcement: Enforcement;
+  readonly byIdentity: ReadonlyMap<string, readonly Rule[]>;
+  /** Hashes of the tokens that were found at this revision. */
+  readonly validTokens: Set<string>;
+}
+
+const noRules: readonly Rule[] = [];
+const none = (): readonly string[] => [];
+const memberPrefix = 'member:';
+/** Covers every name. */
+const everything = '*';
+
+/** Decides who may do what, by the rules that this member has applied. */
+export class Access {
+  readonly #options: AccessOptions;
+  readonly #administrators: ReadonlySet<string>;
+  #permissions: Permissions = permissions;
+  #rules: Rules = { revision: -1, enforcement: 'off', byIdentity: new Map(), validTokens: new Set() };
+
+  constructor(options: AccessOptions) {
+    this.#options = options;
+    this.#administrators = new Set(options.administrators);
+  }
+
+  /** Adds what the methods of a service permit, before their first call. No service changes the rights of another. */
+  permit(added: Permissions): void {
+    this.#permissions = { ...added, ...this.#permissions };
+  }
+
+  get enforcement(): Enforcement {
+    return this.#present().enforcement;
+  }
+
+  /** Changes whenever a right, a role or a token does. */
+  get revision(): number {
+    return this.#present().revision;
+  }
+
+  /** A watch that resumes from before this revision may have missed what its caller could not see then; 0: none. */
+  get withdrawnAt(): number {
+    return this.enforcement === 'on' ? accessRevision(this.#table, 'withdrawn') : 0;
+  }
+
+  /** Whether this cluster has a token with this text, also an expired one. Looks for the hash, not for the text. */
+  knows(text: string): boolean {
+    return tokenIn(this.#table, hashOfToken(text)) !== undefined;
+  }
+
+  /** The identity that a token of this cluster stands for. Throws UNAUTHENTICATED. */
+  ofToken(text: string): Identity {
+    const tokenHash = hashOfToken(text);
+    const token = tokenIn(this.#table, tokenHash);
+    if (token === undefined) {
+      this.#assertCaughtUp();
+      throw unauthenticated(
+        'the token is not valid: it was revoked, is of another cluster, or was not copied completely',
+      );
+    }
+    const { name, expiresMs } = token;
+    const actor = `token:${name}`;
+    if (expiresMs === 0) return { actor, tokenHash };
+    if (expiresMs > this.#options.wallMs()) return { actor, tokenHash, expiresMs };
+    throw unauthenticated(`the token ${name} expired at ${new Date(expiresMs).toISOString()}; renew it`);
+  }
+
+  /**
+   * Throws unless the caller may call this method for all of these services.
+   *
+   * @param targets `namespace/service` each, or the beginning of such names and `*`.
+   * @returns The revision of the rules that a write has to name, also if they are not enforced: this member may be the
+   *   last one to hear that they are. Undefined: the cluster is too old for rules.
+   */
+  check(method: MethodName, identity: Identity, targets: () => readonly string[] = none): number | undefined {
+    const { enforcement, revision } = this.#present();
+    const allowedAt = levelAllows(this.#options.state().featureLevel, 'access-rules') ? revision : undefined;
+    const permission = must(this.#permissions[method], method);
+    const isAlways = permission.on === 'always';
+    if (enforcement === 'off' && !isAlways) {
+      identity.uses?.leaveUnchecked();
+      return allowedAt;
+    }
+    const used = targets();
+    const refused = this.#firstRefused(method, identity, used);
+    if (refused === undefined) {
+      for (const target of used.length === 0 ? [''] : used) identity.uses?.add(method, target);
+      return allowedAt;
+    }
+    const isEnforced = enforcement === 'on' || isAlways;
+    if (isEnforced) this.#assertCaughtUp();
+    const { actor, origin = '' } = identity;
+    this.#options.onRefused({ method, actor, origin, ...refused, isEnforced });
+    if (isEnforced) throw refused.error;
+    identity.uses?.leaveUnchecked();
+    return allowedAt;
+  }
+
+  /**
+   * What of a pattern the caller may see in a list: names and patterns in order, of which none covers another. A list
+   * reads these alone, so it costs no more than it shows.
+   */
+  partsSeen({ actor }: Identity, pattern: string, kind: RecordKind = 'service'): readonly string[] {
+    if (this.enforcement !== 'on' || this.may(actor, 'read', pattern, kind)) return [pattern];
+    const rules = this.#present().byIdentity.get(actor) ?? noRules;
+    const names = rules
+      .filter((rule) => allows(rule, 'read', kind) && covers(pattern, rule.name))
+      .map(({ name }) => name);
+    const parts: string[] = [];
+    for (const name of names.toSorted(widerFirst)) if (!covers(parts.at(-1) ?? '', name)) parts.push(name);
+    return parts;
+  }
+
+  /** Whether the caller may see this service, or all that a pattern covers, in a list. */
+  sees(identity: Identity, target: string): boolean {
+    return this.enforcement !== 'on' || this.may(identity.actor, 'read', target);
+  }
+
+  /** Whether the caller may see the headers of this service's health checks. */
+  seesCheckHeaders(identity: Identity, target: string): boolean {
+    return this.enforcement !== 'on' || (this.may(identity.actor, 'register', target) && !this.#isRevoked(identity));
+  }
+
+  /**
+   * Whether the caller may renew, use and end a lease: it is theirs, or nobody's, or they may operate everything; or
+   * rights are not enforced. The state must know the lease.
+   */
+  owns(method: GuardedMethod, { actor, origin = '', uses }: Identity, leaseId: number): boolean {
+    const { enforcement } = this;
+    if (enforcement === 'off') return true;
+    const owner = this.#options.state().leaseOwner(leaseId);
+    if (owner === '' || owner === actor) return true;
+    if (this.may(actor, 'operate', everything)) {
+      if (uses !== undefined) uses.hasForeignLease = true;
+      return true;
+    }
+    const isEnforced = enforcement === 'on';
+    const error = notOwned(leaseId);
+    this.#options.onRefused({ method, actor, origin, target: '', error, isEnforced });
+    uses?.leaveUnchecked();
+    return !isEnforced;
+  }
+
+  /** For the audit log. */
+  changed(change: AccessChange): void {
+    this.#options.onChanged(change);
+  }
+
+  /** Why the certificate of a former member counts for nothing; undefined: it counts, or is none of a member. */
+  removalOf({ actor }: Identity): string | undefined {
+    const memberId = actor.startsWith(memberPrefix) ? actor.slice(memberPrefix.length) : undefined;
+    if (memberId === undefined || this.#options.isRemoved?.(memberId) !== true) return undefined;
+    return (
+      `the certificate is that of member ${memberId}, which was removed from the cluster; ` +
+      'use that of a client, or make one for a new member with a new id'
+    );
+  }
+
+  /** Why the stream of this caller must end as time passes. Cheap, since each stream is asked each second. */
+  expiryOf(identity: Identity): RollcallError | undefined {
+    const { actor, expiresMs } = identity;
+    const removal = this.removalOf(identity);
+    if (removal !== undefined) return changed(removal);
+    if (expiresMs === undefined || expiresMs > this.#options.wallMs()) return undefined;
+    return changed(`the credential of ${actor} has expired: open the stream again with another one`);
+  }
+
+  /** The same after a change of the rules; undefined: it may go on. */
+  endOf(identity: Identity): RollcallError | undefined {
+    const { actor, uses } = identity;
+    const again = 'open the stream again';
+    const expired = this.expiryOf(identity);
+    if (expired !== undefined) return expired;
+    if (this.#isRevoked(identity)) {
+      return changed(`the token of ${actor} was revoked: ${again} with another one`);
+    }
+    if (uses === undefined || this.enforcement !== 'on') return undefined;
+    const isLost =
+      uses.isUnchecked ||
+      (uses.hasForeignLease && !this.may(actor, 'operate', everything)) ||
+      [...uses].some(([method, target]) => {
+        return this.#firstRefused(method as MethodName, identity, target === '' ? [] : [target]) !== undefined;
+      });
+    return isLost ? changed(`the rights of ${actor} have changed: ${again}`) : undefined;
+  }
+
+  /** Whether the rules allow it, enforced or not. */
+  may(actor: string, verb: Verb, target: string, kind: RecordKind = 'service'): boolean {
+    if (this.#isTrusted(actor)) return true;
+    const rules = this.#present().byIdentity.get(actor) ?? noRules;
+    return rules.some((rule) => isForEverything(rule) || (allows(rule, verb, kind) && covers(rule.name, target)));
+  }
+
+  get #table(): ReturnType<Registry['table']> {
+    return this.#options.state().table(accessTableName);
+  }
+
+  #isRevoked({ tokenHash }: Identity): boolean {
+    if (tokenHash === undefined) return false;
+    const { validTokens } = this.#present();
+    if (!validTokens.has(tokenHash) && tokenIn(this.#table, tokenHash) !== undefined) validTokens.add(tokenHash);
+    return !validTokens.has(tokenHash);
+  }
+
+  /** A request is identified when it arrives, and may then wait, for example until a lagging member has caught up. */
+  #lostCredential(identity: Identity): RollcallError | undefined {
+    const { actor, expiresMs, uses } = identity;
+    const isExpired = expiresMs !== undefined && expiresMs <= this.#options.wallMs();
+    if (!isExpired && !this.#isRevoked(identity)) return undefined;
+    const message = `the credential of ${actor} ${isExpired ? 'has expired' : 'was revoked'}; use another one`;
+    // The client of a stream may have a newer credential already.
+    return uses === undefined ? unauthenticated(message) : changed(message);
+  }
+
+  /** Members trust one another, and could write by their own port. */
+  #isTrusted(actor: string): boolean {
+    return this.#administrators.has(actor) || actor.startsWith(memberPrefix);
+  }
+
+  /** Counts before a refusal: another member may know a right or token that this one has not applied yet. */
+  lag(): RollcallError | undefined {
+    if (this.#options.isBehind?.() !== true) return undefined;
+    const message = 'this member has just started, and does not know all rights yet; ask another one';
+    return new RollcallError('NOT_SERVING', message, { retryAfterMs: 100 });
+  }
+
+  #assertCaughtUp(): void {
+    const lag = this.lag();
+    if (lag !== undefined) throw lag;
+  }
+
+  #present(): Rules {
+    const table = this.#table;
+    const revision = accessRevision(table, 'changed');
+    if (revision === this.#rules.revision) return this.#rules;
+    const byIdentity = new Map<string, Rule[]>();
+    for (const { identities, rules } of rolesIn(table)) {
+      for (const identity of identities) {
+        const known = byIdentity.get(identity);
+        if (known === undefined) byIdentity.set(identity, [...rules]);
+        else known.push(...rules);
+      }
+    }
+    this.#rules = { revision, enforcement: enforcementIn(table), byIdentity, validTokens: new Set() };
+    return this.#rules;
+  }
+
+  #firstRefused(
+    method: MethodName,
+    identity: Identity,
+    targets: readonly string[],
+  ): { readonly target: string; readonly error: RollcallError } | undefined {
+    const permission = must(this.#permissions[method], method);
+    if (permission.on === 'anybody') return undefined;
+    const { actor, problem = this.#lostCredential(identity) } = identity;
+    if (problem !== undefined) return { target: targets[0] ?? '', error: problem };
+    // Whose a lease is, `owns` decides.
+    const verb = 'verb' in permission ? permission.verb : undefined;
+    const target = this.#refusedTarget(permission, actor, targets);
+    if (target === undefined) return undefined;
+    const kind = 'kind' in permission ? permission.kind : 'service';
+    const what = [verb ?? 'use', target === everything ? 'everything' : target || `any ${kind}`].join(' ');
+    if (actor !== anonymous) return { target, error: denied(`${actor} has no right to ${what}`) };
+    const hint = 'call with a certificate or a token that has this right';
+    return { target, error: unauthenticated(`without a credential nobody may ${what}: ${hint}`) };
+  }
+
+  #refusedTarget(permission: Permission, actor: string, targets: readonly string[]): string | undefined {
+    const kind = 'kind' in permission ? permission.kind : 'service';
+    switch (permission.on) {
+      case 'anybody':
+        return undefined;
+      case 'owner':
+        return actor === anonymous && !this.#hasAny(actor) ? '' : undefined;
+      case 'some':
+        return this.#hasAny(actor, permission.verb, kind) ? undefined : '';
+      case 'all':
+      case 'always':
+        return this.may(actor, permission.verb, everything) ? undefined : everything;
+      case 'each':
+        // A stream names its services later.
+        if (targets.length === 0) return this.#hasAny(actor, permission.verb, kind) ? undefined : '';
+        return targets.find((target) => !this.may(actor, permission.verb, target, kind));
+      default:
+        return permission satisfies never;
+    }
+  }
+
+  #hasAny(actor: string, verb?: Verb, kind: RecordKind = 'service'): boolean {
+    if (this.#isTrusted(actor)) return true;
+    const rules = this.#present().byIdentity.get(actor) ?? noRules;
+    return rules.some((rule) => verb === undefined || isForEverything(rule) || allows(rule, verb, kind));
+  }
+}
+
+/** `admin` includes the other verbs: administrators could give themselves these anyway. */
+function allows(rule: Rule, verb: Verb, kind: RecordKind): boolean {
+  return rule.kind === kind && (rule.verbs.includes(verb) || rule.verbs.includes('admin'));
+}
+
+/** Who administers all services administers the cluster, with every kind of record. */
+function isForEverything({ kind, name, verbs }: Rule): boolean {
+  return kind === 'service' && name === everything && verbs.includes('admin');
+}
+
+/** @param target A name, or the beginning of names and `*`: all of them must be covered. */
+function covers(pattern: string, target: string): boolean {
+  return pattern.endsWith('*') ? target.startsWith(pattern.slice(0, -1)) : target === pattern;
+}
+
+/** A pattern comes before all that it covers. */
+function widerFirst(a: string, b: string): number {
+  const [first, second] = [a, b].map((name) => name.replace(/\*$/, '')) as [string, string];
+  if (first === second) return b.length - a.length;
+  return first < second ? -1 : 1;
+}
+
+export function unauthenticated(message: string): RollcallError {
+  return new RollcallError('UNAUTHENTICATED', message);
+}
+
+function denied(message: string): RollcallError {
+  return new RollcallError('PERMISSION_DENIED', message);
+}
+
+export function notOwned(leaseId: number): RollcallError {
+  return denied(`lease ${leaseId} belongs to another identity`);
+}
+
+/** The client's next attempt gets the precise answer, and succeeds if its credential is renewed. */
+function changed(message: string): RollcallError {
+  return new RollcallError('RIGHTS_CHANGED', message, { retryAfterMs: 10 });
+}

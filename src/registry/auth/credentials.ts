@@ -1,0 +1,110 @@
+import { RollcallError } from '../../base/errors.ts';
+import { tokenPrefix } from '../../base/security/token-text.ts';
+import { type Access, unauthenticated } from './access.ts';
+import type { ClientIdentities } from './connections.ts';
+import { anonymous, type Identity } from './identity.ts';
+
+/** Checks the tokens of others, such as those of Kubernetes. */
+export interface JwtVerifier {
+  /** Rejects with UNAUTHENTICATED. */
+  verify(token: string): Promise<{ readonly issuer: string; readonly subject: string; readonly expiresMs: number }>;
+}
+
+export interface CredentialsOptions {
+  /** Undefined: there are no tokens. */
+  readonly access: Access | undefined;
+  /** Undefined: the member has no TLS. */
+  readonly connections: ClientIdentities | undefined;
+  /** Undefined: none are accepted. */
+  readonly jwt: JwtVerifier | undefined;
+}
+
+/** What a token stands for, or why it counts for nothing. */
+export type Verdict = Identity | RollcallError;
+
+/** As an entry of the log has it. */
+const actorBytesMax = 256;
+
+/** Finds out who calls: by the token of the call, otherwise by the certificate of its connection. */
+export class Credentials {
+  readonly #options: CredentialsOptions;
+
+  constructor(options: CredentialsOptions) {
+    this.#options = options;
+  }
+
+  /** Why a call without a token is refused; undefined: it is not. */
+  refusalOf(connectionId: string): string | undefined {
+    const { access, connections } = this.#options;
+    const identity = connections?.identityOf(connectionId);
+    return connections?.refusalOf(connectionId) ?? (identity && access?.removalOf(identity));
+  }
+
+  /** Checks a token of another issuer. Undefined for any other: `identityOf` needs no time for that. */
+  verify(token: string | undefined): Promise<Verdict> | undefined {
+    const { access, jwt } = this.#options;
+    if (jwt === undefined || token === undefined || this.#isOurs(token)) return undefined;
+    return jwt.verify(token).then(
+      ({ issuer, subject, expiresMs }) => jwtIdentity(issuer, subject, expiresMs),
+      (error: unknown) => {
+        if (error instanceof RollcallError) return access?.lag() ?? error;
+        throw error;
+      },
+    );
+  }
+
+  /**
+   * Throws UNAUTHENTICATED if neither the connection nor the token counts.
+   *
+   * @param connectionId As `connectionIdOf` gives it.
+   * @param verified What `verify` has found out about the token.
+   */
+  identityOf(connectionId: string, token: string | undefined, verified: Verdict | undefined): Identity {
+    const refusal = this.refusalOf(connectionId);
+    const connected = this.#options.connections?.identityOf(connectionId) ?? { actor: anonymous };
+    // A member that joins may have the token of some client in its environment.
+    if (refusal === undefined && connected.actor.startsWith('member:')) return connected;
+    const named = verified ?? this.#ofToken(token);
+    if (named === undefined) {
+      if (refusal !== undefined) throw unauthenticated(refusal);
+      return connected;
+    }
+    if (!(named instanceof RollcallError)) return named;
+    if (refusal !== undefined) throw named;
+    // As long as rights are not enforced, a bad token does no harm.
+    return { ...connected, problem: named };
+  }
+
+  /** A token that somebody had before this cluster has no prefix of ours. */
+  #isOurs(token: string): boolean {
+    return token.startsWith(tokenPrefix) || this.#options.access?.knows(token) === true;
+  }
+
+  #ofToken(token: string | undefined): Verdict | undefined {
+    const { access } = this.#options;
+    if (token === undefined) return undefined;
+    if (access === undefined || !this.#isOurs(token)) {
+      const what = 'this cluster has no such token, and this member does not know its issuer';
+      const next = 'copy the token completely, or see auth.jwt in the configuration of the member';
+      return access?.lag() ?? unauthenticated(`${what}: ${next}`);
+    }
+    try {
+      return access.ofToken(token);
+    } catch (error) {
+      if (error instanceof RollcallError) return error;
+      throw error;
+    }
+  }
+}
+
+/** The token in the value of a header `authorization`. */
+export function bearerToken(header: string | undefined): string | undefined {
+  return header === undefined ? undefined : /^bearer +(\S+)$/i.exec(header)?.[1];
+}
+
+function jwtIdentity(issuer: string, subject: string, expiresMs: number): Verdict {
+  const actor = `jwt:${issuer}:${subject}`;
+  if (Buffer.byteLength(actor) <= actorBytesMax) return { actor, expiresMs };
+  const what = `issuer and subject of the token have more than ${actorBytesMax} bytes together`;
+  return unauthenticated(`${what}; use a certificate, or a token of \`rollcall token create\``);
+}

@@ -1,0 +1,142 @@
+import { checkBounds } from '../../base/limits/check-bounds.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import { WireReader } from '../../base/encoding/wire-reader.ts';
+import { specOf } from '../../core/state-machine/codecs/view-codec.ts';
+import type { ProbeTarget } from './probe.ts';
+import { isHeaderName, isHeaderValue, isMethod, isVisible } from './request-text.ts';
+
+type HealthCheck = rollcall.v1.HealthCheck.$Properties;
+
+/** How an instance is checked: all its checks together, with each default filled in. */
+export interface Check {
+  /** What the members find out. Undefined: nothing, the service only reports itself. */
+  readonly probes: Probes | undefined;
+  /** How long the service may be silent (TTL): the shortest of its checks. Undefined: it does not report. */
+  readonly silenceMs: number | undefined;
+  /** How long an instance stays that fails. Undefined: for ever. */
+  readonly removeAfterMs: number | undefined;
+}
+
+/** They are made together, and the instance works if all of them pass. */
+export interface Probes {
+  /** In the order of the checks. Never empty. */
+  readonly targets: readonly ProbeTarget[];
+  /** The shortest of the checks. */
+  readonly intervalMs: number;
+  /** The highest of the checks. */
+  readonly rise: number;
+  /** The same. */
+  readonly fall: number;
+  /** An instance that starts is called once they pass. */
+  readonly isAwaited: boolean;
+}
+
+const { CheckKind } = rollcall.v1;
+const kinds: ReadonlyMap<number, ProbeTarget['kind']> = new Map([
+  [CheckKind.CHECK_KIND_TCP, 'tcp'],
+  [CheckKind.CHECK_KIND_HTTP, 'http'],
+  [CheckKind.CHECK_KIND_GRPC, 'grpc'],
+  [CheckKind.CHECK_KIND_HOST, 'host'],
+]);
+/**
+ * Asked by a check of the host if there is no other port: the service `discard` of RFC 863. Hardly any machine has it,
+ * so it answers with a refusal, which is enough.
+ */
+const anyPort = 9;
+/** Of InstanceSpec, and the byte before it. */
+const checkField = 11;
+const checkTag = checkField * 8 + 2;
+
+/**
+ * The check of an instance. Undefined: it has none, or none that this version understands. Members of a cluster below
+ * feature level 6 store the field without looking at it, so any bytes may be there.
+ */
+export function checkOf(view: Uint8Array): Check | undefined {
+  if (!mayHaveCheck(view)) return undefined;
+  const spec = specOf(view);
+  try {
+    return hasCheck(spec) ? completed(rollcall.v1.InstanceSpec.decode(spec)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Each registration passes here, and most have no check: to read all fields takes much longer. Further checks stand
+ * beside a first one, so there is nothing else to look for.
+ */
+export function mayHaveCheck(view: Uint8Array): boolean {
+  return view.includes(checkTag);
+}
+
+function hasCheck(spec: Uint8Array): boolean {
+  const reader = new WireReader(spec);
+  while (reader.next()) {
+    if (reader.field === checkField) return true;
+    reader.skip();
+  }
+  return false;
+}
+
+function completed({ check, endpoints, moreChecks }: rollcall.v1.InstanceSpec): Check | undefined {
+  const checks = [check ?? {}, ...moreChecks.slice(0, checkBounds.moreMax)];
+  const silences = checks.filter(({ kind }) => kind === CheckKind.CHECK_KIND_TTL);
+  // Those that this version does not understand are left out.
+  const probed = checks.flatMap((one) => {
+    const target = targetOf(one, endpoints);
+    return target === undefined ? [] : [{ one, target }];
+  });
+  if (silences.length + probed.length === 0) return undefined;
+  const limits = checks.flatMap(({ removeAfterMs }) => removeAfterMs || []);
+  const { countDefault, countMax, intervalMsDefault, silenceMsDefault } = checkBounds;
+  const countOf = (field: 'rise' | 'fall'): number =>
+    within(1, Math.max(...probed.map(({ one }) => one[field] || countDefault)), countMax);
+  return {
+    probes:
+      probed.length === 0
+        ? undefined
+        : {
+            targets: probed.map(({ target }) => target),
+            intervalMs: Math.min(...probed.map(({ one }) => intervalOf(one, intervalMsDefault))),
+            rise: countOf('rise'),
+            fall: countOf('fall'),
+            isAwaited: probed.some(({ one }) => one.awaitsPass === true),
+          },
+    silenceMs:
+      silences.length === 0 ? undefined : Math.min(...silences.map((one) => intervalOf(one, silenceMsDefault))),
+    removeAfterMs: limits.length === 0 ? undefined : Math.min(...limits),
+  };
+}
+
+/** Undefined: there is nothing to probe, or this version does not know how. */
+function targetOf(check: HealthCheck, endpoints: readonly rollcall.v1.Endpoint.$Properties[]): ProbeTarget | undefined {
+  const kind = kinds.get(check.kind ?? 0);
+  const endpoint = endpoints.find(({ name }) => !check.endpoint || name === check.endpoint);
+  if (kind === undefined || !endpoint) return undefined;
+  const { intervalMsDefault, timeoutMsDefault, timeoutMsMax, timeoutMsMin } = checkBounds;
+  const timeoutMsHighest = Math.min(timeoutMsMax, intervalOf(check, intervalMsDefault));
+  return {
+    kind,
+    address: endpoint.address ?? '',
+    port: check.port || endpoint.port || anyPort,
+    host: isVisible(check.host ?? '') ? (check.host ?? '') : '',
+    path: check.path || '/',
+    grpcService: check.grpcService ?? '',
+    tls: check.tls ?? false,
+    tlsName: check.tlsName ?? '',
+    timeoutMs: within(timeoutMsMin, check.timeoutMs || timeoutMsDefault, timeoutMsHighest),
+    method: isMethod(check.method ?? '') ? check.method || 'GET' : 'GET',
+    headers: (check.headers ?? []).flatMap(({ name, value }) =>
+      isHeaderName(name ?? '') && isHeaderValue(value ?? '') ? [[name ?? '', value ?? ''] as const] : [],
+    ),
+    body: check.body ?? '',
+  };
+}
+
+function intervalOf({ intervalMs }: HealthCheck, otherwiseMs: number): number {
+  return within(checkBounds.intervalMsMin, intervalMs || otherwiseMs, checkBounds.intervalMsMax);
+}
+
+function within(min: number, value: number, max: number): number {
+  return Math.max(min, Math.min(value, max));
+}

@@ -1,0 +1,131 @@
+import { isDeepStrictEqual } from 'node:util';
+import { idHashOf } from '../../base/instances/choose-instances.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import type { StoredCondition } from '../../core/state-machine/codecs/condition-codec.ts';
+import type { InstanceName } from '../../core/state-machine/types.ts';
+import { metaOf, specOf, specRevisionOf, statusOf } from '../../core/state-machine/codecs/view-codec.ts';
+import { type Check, checkOf } from './check.ts';
+import type { InstanceReader } from './state-follower.ts';
+
+/** One incarnation of an instance, for as long as it is checked in the same way. */
+export interface CheckedInstance {
+  readonly name: InstanceName;
+  readonly key: string;
+  /** Of the key. */
+  readonly hash: number;
+  readonly incarnation: number;
+  /** See specRevisionOf. */
+  readonly specRevision: number;
+  /** Undefined: it has none any more, and only its last failure is left. */
+  readonly check: Check | undefined;
+  /** As recorded in the state; 0: it works. */
+  readonly failure: number;
+  /** It is to be removed if it goes on to fail for so long. Undefined: it does not fail, or stays. */
+  readonly removeAfterMs: number | undefined;
+  /** It was registered, or got this check, while this member ran. */
+  readonly isNews: boolean;
+}
+
+/** A `failure` of an instance that starts, and waits for its check to pass. No CheckFailure has this number. */
+export const awaitedPass = 0x100;
+
+const { INSTANCE_STATUS_DOWN: statusDown, INSTANCE_STATUS_STARTING: statusStarting } = rollcall.v1.InstanceStatus;
+
+/** Follows the instances that are checked. */
+export interface CheckedListener {
+  added?(instance: CheckedInstance): void;
+  /** Its spec or the recorded failure, but not what is checked. */
+  changed?(instance: CheckedInstance): void;
+  removed?(instance: CheckedInstance): void;
+}
+
+type Kept = { -readonly [Field in keyof CheckedInstance]: CheckedInstance[Field] } & { reading: number };
+
+/** Neither part of a name can have a slash. */
+export function instanceKey({ namespace, service, id }: InstanceName): string {
+  return `${namespace}/${service}/${id}`;
+}
+
+/** The instances of the applied state that have a check or a recorded failure. */
+export class CheckedInstances implements InstanceReader {
+  readonly #instances = new Map<string, Kept>();
+  readonly #listeners: CheckedListener[] = [];
+  /** Counts how often the whole state was read. */
+  #reading = 0;
+  #isWhole = false;
+
+  /** Everything that the state has is here. */
+  get isWhole(): boolean {
+    return this.#isWhole;
+  }
+
+  get size(): number {
+    return this.#instances.size;
+  }
+
+  get(key: string): CheckedInstance | undefined {
+    return this.#instances.get(key);
+  }
+
+  all(): Iterable<CheckedInstance> {
+    return this.#instances.values();
+  }
+
+  listen(listener: CheckedListener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Each registration comes here, and most have no check. */
+  put(name: InstanceName, view: Uint8Array, condition: StoredCondition | undefined, isNews: boolean): void {
+    const check = checkOf(view);
+    const recorded = condition?.failure ?? 0;
+    if (check === undefined && recorded === 0) return this.gone(name);
+    const key = instanceKey(name);
+    const meta = metaOf(view);
+    const status = statusOf(specOf(view));
+    const isAwaited = status === statusStarting && check?.probes?.isAwaited === true;
+    const failure = recorded || (isAwaited ? awaitedPass : 0);
+    const isOut = failure > 0 || status === statusStarting || status === statusDown;
+    const removeAfterMs = isOut && meta.leaseId === 0 ? check?.removeAfterMs : undefined;
+    const { incarnation } = meta;
+    const specRevision = specRevisionOf(meta);
+    const known = this.#instances.get(key);
+    if (known !== undefined && known.incarnation === incarnation && isDeepStrictEqual(known.check, check)) {
+      known.reading = this.#reading;
+      if (known.specRevision === specRevision && known.failure === failure) return;
+      known.specRevision = specRevision;
+      known.failure = failure;
+      known.removeAfterMs = removeAfterMs;
+      for (const listener of this.#listeners) listener.changed?.(known);
+      return;
+    }
+    if (known !== undefined) this.#remove(known);
+    const hash = idHashOf(key);
+    const reading = this.#reading;
+    const of = { name, key, hash, incarnation, specRevision };
+    const added: Kept = { ...of, check, failure, removeAfterMs, isNews, reading };
+    this.#instances.set(key, added);
+    for (const listener of this.#listeners) listener.added?.(added);
+  }
+
+  gone(name: InstanceName): void {
+    if (this.#instances.size === 0) return;
+    const known = this.#instances.get(instanceKey(name));
+    if (known !== undefined) this.#remove(known);
+  }
+
+  rereads(): void {
+    this.#reading += 1;
+    this.#isWhole = false;
+  }
+
+  hasReread(): void {
+    for (const instance of this.#instances.values()) if (instance.reading !== this.#reading) this.#remove(instance);
+    this.#isWhole = true;
+  }
+
+  #remove(instance: CheckedInstance): void {
+    this.#instances.delete(instance.key);
+    for (const listener of this.#listeners) listener.removed?.(instance);
+  }
+}

@@ -1,0 +1,155 @@
+import { isDeepStrictEqual } from 'node:util';
+import { must } from '../../base/assert.ts';
+import type { MemberId } from '../../core/raft/types.ts';
+import {
+  type ChecksAnswer,
+  type ChecksQuestion,
+  type Listener,
+  type SaidOpinion,
+  sayingsMax,
+} from './check-messages.ts';
+import { CheckOrder } from './check-order.ts';
+import { Sayings } from './sayings.ts';
+
+/** A member as the leader hears it. */
+interface HeardMember {
+  heardTick: number;
+  checks: boolean;
+  listeners: readonly Listener[];
+  readonly doubts: Sayings<true>;
+  /** The conversation with it began with its last question. */
+  isNew: boolean;
+  /** Of the last answer that it was sent, and of the last one that it has heard. */
+  sentMark: number;
+  heardMark: number;
+}
+
+export interface CheckingMembersOptions {
+  /** Marks of another leader are never above this. */
+  readonly firstMark: number;
+  /** A member that was not heard for longer does not check. */
+  readonly silentTicksMax: number;
+  /** What is said of an instance has changed. */
+  readonly onOpinion: (key: string) => void;
+}
+
+/** What the leader hears from the members that check, and tells them. It lasts as long as the leader leads. */
+export class CheckingMembers {
+  readonly #options: CheckingMembersOptions;
+  readonly #members = new Map<MemberId, HeardMember>();
+  /** By the key of the instance. */
+  readonly #opinions = new Map<string, Map<MemberId, SaidOpinion>>();
+  #nextMark: number;
+  #firstHeardTick: number | undefined;
+  #order = new CheckOrder([]);
+  #listeners: readonly Listener[] = [];
+
+  constructor(options: CheckingMembersOptions) {
+    this.#options = options;
+    this.#nextMark = options.firstMark;
+  }
+
+  get order(): CheckOrder {
+    return this.#order;
+  }
+
+  /** A member thinks otherwise of the instance than the state. */
+  isDisputed(key: string): boolean {
+    return this.#opinions.has(key);
+  }
+
+  hasHeard(member: MemberId): boolean {
+    return this.#members.has(member);
+  }
+
+  /** Whether each member has reported that its checks are disabled, or has stayed silent long after others reported. */
+  areAllDisabled(all: readonly MemberId[], nowTick: number): boolean {
+    const isOverdue = nowTick - (this.#firstHeardTick ?? nowTick) > this.#options.silentTicksMax;
+    return all.every((id) => {
+      const member = this.#members.get(id);
+      return member === undefined ? isOverdue : !member.checks;
+    });
+  }
+
+  opinionOf(member: MemberId | undefined, key: string): SaidOpinion | undefined {
+    return member === undefined ? undefined : this.#opinions.get(key)?.get(member);
+  }
+
+  /** Another member finds the instance failing, so this one is to check it at once. Undefined: none. */
+  setDoubted(key: string, asked: MemberId | undefined): void {
+    for (const [id, { doubts }] of this.#members) doubts.say(key, id === asked ? true : undefined);
+  }
+
+  /** Counts who checks now. True: they are others than before. */
+  count(nowTick: number): boolean {
+    const isHeard = ({ heardTick }: HeardMember): boolean => nowTick - heardTick <= this.#options.silentTicksMax;
+    const members = [...this.#members].filter(([, member]) => member.checks && isHeard(member)).map(([id]) => id);
+    const order = new CheckOrder(members);
+    if (order.members.join() === this.#order.members.join()) return false;
+    this.#order = order;
+    return true;
+  }
+
+  hear(from: MemberId, { checks, listeners, mark, opinions }: ChecksQuestion, nowTick: number): void {
+    const known = this.#members.get(from);
+    const isNew = known === undefined || (mark !== known.sentMark && mark !== known.heardMark);
+    const member = isNew ? this.#meet(from) : known;
+    // Of a new conversation the member says everything again.
+    for (const { key, value } of isNew ? [] : opinions) this.#hear(from, key, value);
+    if (mark === member.sentMark) member.doubts.heard();
+    member.heardMark = mark;
+    member.isNew = isNew;
+    member.heardTick = nowTick;
+    member.checks = checks;
+    this.#firstHeardTick ??= nowTick;
+    if (isDeepStrictEqual(member.listeners, listeners)) return;
+    member.listeners = listeners;
+    this.#listeners = [...this.#members.values()].flatMap((one) => one.listeners);
+  }
+
+  /**
+   * The answer to what was heard last from a member.
+   *
+   * @param isReady Enough members were heard to say who checks.
+   */
+  answer(to: MemberId, isReady: boolean): ChecksAnswer {
+    const member = must(this.#members.get(to), 'member that was heard');
+    const { doubts, isNew } = member;
+    member.sentMark = this.#nextMark;
+    this.#nextMark += 1;
+    return {
+      mark: member.sentMark,
+      isNew,
+      members: isReady ? this.#order.members : [],
+      listeners: isReady ? this.#listeners : [],
+      doubts: doubts.next(sayingsMax),
+    };
+  }
+
+  /** Whatever was said before, either side says again. */
+  #meet(id: MemberId): HeardMember {
+    for (const key of this.#opinions.keys()) this.#hear(id, key, undefined);
+    const member: HeardMember = {
+      heardTick: 0,
+      checks: false,
+      listeners: [],
+      doubts: new Sayings<true>((a, b) => a === b),
+      isNew: true,
+      sentMark: -1,
+      heardMark: -1,
+    };
+    this.#members.set(id, member);
+    return member;
+  }
+
+  #hear(from: MemberId, key: string, opinion: SaidOpinion | undefined): void {
+    let opinions = this.#opinions.get(key);
+    if (opinion !== undefined) {
+      if (opinions === undefined) this.#opinions.set(key, (opinions = new Map()));
+      opinions.set(from, opinion);
+    } else if (opinions?.delete(from) === true && opinions.size === 0) {
+      this.#opinions.delete(key);
+    }
+    this.#options.onOpinion(key);
+  }
+}

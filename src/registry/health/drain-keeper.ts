@@ -1,0 +1,156 @@
+import { RollcallError } from '../../base/errors.ts';
+import { levelAllows } from '../../base/feature-levels.ts';
+import type { Duty, DutyParts } from '../../core/replica/duty.ts';
+import { markDrained } from '../../core/replica/mark-drained.ts';
+import {
+  allDrains,
+  drainsOf,
+  drainTableName,
+  encodeDrainCommand,
+  type ServiceDrain,
+  type ServiceName,
+} from '../../core/state-machine/tables/drain-table.ts';
+import {
+  encodePolicyCommand,
+  policiesOf,
+  policyOf,
+  policyTableName,
+} from '../../core/state-machine/tables/policy-table.ts';
+import { type DrainedServices, serviceKey } from './drained-services.ts';
+
+export interface DrainKeeperOptions extends DutyParts {
+  readonly drained: DrainedServices;
+}
+
+const lookEveryMs = 1_000;
+/** So long a member has to mark the instances of a drain that it has changed. */
+const patienceMs = 5_000;
+/**
+ * A drain lasts from its commit, whose time the log does not have, so a leader counts from when it first sees it. Each
+ * new leader would restart that count. A drain therefore also ends when, by the log's time, it is this late.
+ */
+const lateMsMax = 30_000;
+
+/** A service with drains or a route, or with marks of former ones. */
+interface Kept {
+  readonly name: ServiceName;
+  /** Differs whenever its drains or its route do. */
+  drains: string;
+  /** Its instances are to be marked then; undefined: they are marked. */
+  dueTick: number | undefined;
+}
+
+/**
+ * Ends drains whose time is over, and marks the instances of each service whose drains or route have changed: the
+ * member that has changed them may have stopped before it was done.
+ */
+export class DrainKeeper implements Duty {
+  readonly #options: DrainKeeperOptions;
+  readonly #services = new Map<string, Kept>();
+  /** For each drain with an end, its last tick as this member counts. */
+  #lastTicks = new Map<string, number>();
+  #leads = false;
+  #isBusy = false;
+  #nowTick = 0;
+  #nextLookTick = 0;
+  /** Since when no entry has carried time. */
+  #appliedTick = 0;
+
+  constructor(options: DrainKeeperOptions) {
+    this.#options = options;
+  }
+
+  lead(): void {
+    this.#leads = true;
+    this.#services.clear();
+  }
+
+  follow(): void {
+    this.#leads = false;
+  }
+
+  applied(): void {
+    // The present tick is not over, and counts for nothing.
+    this.#appliedTick = this.#nowTick + 1;
+  }
+
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    if (!this.#leads || this.#isBusy || nowTick < this.#nextLookTick) return;
+    if (!levelAllows(this.#options.state().featureLevel, 'callable')) return;
+    this.#nextLookTick = nowTick + this.#ticks(lookEveryMs);
+    const ended = this.#look();
+    const due = [...this.#services.values()].filter(({ dueTick }) => dueTick !== undefined && dueTick <= nowTick);
+    if (ended.length === 0 && due.length === 0) return;
+    this.#isBusy = true;
+    this.#work(ended, due)
+      .catch((error: unknown) => {
+        // What is not done is found again with the next look.
+        if (!(error instanceof RollcallError)) throw error;
+      })
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  /** Takes note of what has changed, and returns the drains whose time is over. */
+  #look(): ServiceDrain[] {
+    const { drained, state, tickMs } = this.#options;
+    const { replicatedTimeMs } = state().position;
+    const nowMs = replicatedTimeMs + Math.max(0, this.#nowTick - this.#appliedTick) * tickMs;
+    const found = new Map<string, { name: ServiceName; drains: string }>();
+    for (const name of drained.all()) found.set(serviceKey(name), { name, drains: '' });
+    for (const route of policiesOf(state().table(policyTableName), 'route')) {
+      found.set(serviceKey(route), { name: route, drains: `route ${route.revision}\n` });
+    }
+    const ended: ServiceDrain[] = [];
+    const lastTicks = new Map<string, number>();
+    for (const drain of allDrains(state().table(drainTableName))) {
+      const { endsAtMs, expiresMs, selector, timeMs } = drain;
+      const key = serviceKey(drain);
+      const line = `${selector.kind}:${selector.value} ${timeMs} ${endsAtMs}\n`;
+      found.set(key, { name: drain, drains: `${found.get(key)?.drains ?? ''}${line}` });
+      if (endsAtMs === 0) continue;
+      const id = `${key} ${line}`;
+      const lastTick = this.#lastTicks.get(id) ?? this.#nowTick + this.#ticks(expiresMs - timeMs);
+      lastTicks.set(id, lastTick);
+      if (lastTick < this.#nowTick || endsAtMs + lateMsMax <= nowMs) ended.push(drain);
+    }
+    this.#lastTicks = lastTicks;
+    for (const key of this.#services.keys()) if (!found.has(key)) this.#services.delete(key);
+    for (const [key, { drains, name }] of found) {
+      if (this.#services.get(key)?.drains === drains) continue;
+      this.#services.set(key, { name, drains, dueTick: this.#nowTick + this.#ticks(patienceMs) });
+    }
+    return ended;
+  }
+
+  /** Rejects with RollcallError if this member does not lead any more. */
+  async #work(ended: readonly ServiceDrain[], due: readonly Kept[]): Promise<void> {
+    const { drained, propose, state } = this.#options;
+    const toMark = new Set(due);
+    for (const { endsAtMs, namespace, selector, service } of ended) {
+      const command = encodeDrainCommand({ kind: 'expire', namespace, service, selector, endsAtMs });
+      await propose({ kind: 'change-table', table: drainTableName, command }, 'the time of the drain is over');
+      const kept = this.#services.get(serviceKey({ namespace, service }));
+      if (kept !== undefined) toMark.add(kept);
+    }
+    for (const kept of toMark) {
+      const { namespace, service } = kept.name;
+      const route = (): number | undefined =>
+        state().table(policyTableName).get('route', serviceKey(kept.name))?.modifyRevision;
+      const marked = route();
+      await markDrained((body) => propose(body, 'drains have changed'), kept.name);
+      if (marked !== undefined && marked === route() && !policyOf(state().table(policyTableName), 'route', kept.name)) {
+        const command = encodePolicyCommand({ kind: 'forget-route', namespace, service });
+        await propose({ kind: 'change-table', table: policyTableName, command }, 'the route was removed');
+      }
+      kept.dueTick = undefined;
+      if (drainsOf(state().table(drainTableName), namespace, service).next().done === true) drained.forget(kept.name);
+    }
+  }
+
+  #ticks(ms: number): number {
+    return Math.ceil(ms / this.#options.tickMs);
+  }
+}

@@ -1,0 +1,43 @@
+import { peerMessage } from '../../base/encoding/peer-message.ts';
+import { fields, listOf, text, varint } from '../../base/encoding/record-shape.ts';
+import type { CheckReport } from './types.ts';
+
+// The question `explain` of one member to another: what does it know of these instances besides the replicated state?
+// Ages are in whole milliseconds.
+
+/** Ids of one question; an answer has at most one lease and one check for each. */
+export const explainedIdsMax = 1_000;
+
+export interface ExplainQuestion {
+  readonly namespace: string;
+  readonly service: string;
+  readonly ids: readonly string[];
+}
+
+export interface ExplainedLease {
+  /** Of the instance. */
+  readonly id: string;
+  readonly ttlMs: number;
+  /** Since the last renewal, or since this leader took over. */
+  readonly ageMs: number;
+}
+
+export interface ExplainAnswer {
+  /** Only the leader has any. */
+  readonly leases: readonly ExplainedLease[];
+  /** Of the instances that the answering member checks. */
+  readonly checks: readonly CheckReport[];
+}
+
+export const explainQuestion = peerMessage(
+  'question for an explanation',
+  fields<ExplainQuestion>({ namespace: text, service: text, ids: listOf(text, explainedIdsMax) }),
+);
+
+export const explainAnswer = peerMessage(
+  'explanation',
+  fields<ExplainAnswer>({
+    leases: listOf(fields<ExplainedLease>({ id: text, ttlMs: varint, ageMs: varint }), explainedIdsMax),
+    checks: listOf(fields<CheckReport>({ id: text, ageMs: varint, failure: varint, refused: text }), explainedIdsMax),
+  }),
+);

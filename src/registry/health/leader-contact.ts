@@ -1,0 +1,107 @@
+import type { Clock, Timer } from '../../base/clock.ts';
+import { levelAllows } from '../../base/feature-levels.ts';
+import type { MemberId } from '../../core/raft/types.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import type { CheckedInstance } from './checked-instances.ts';
+import {
+  type ChecksAnswer,
+  checksAnswer,
+  checksQuestion,
+  type Listener,
+  listenersMax,
+  type SaidOpinion,
+  sayingsMax,
+} from './check-messages.ts';
+import { Sayings } from './sayings.ts';
+
+export interface LeaderContactOptions {
+  readonly clock: Clock;
+  readonly replica: Pick<Replica, 'ask' | 'state' | 'status'>;
+  /** Where this member listens. */
+  readonly listeners: () => readonly Listener[];
+  /** Whether this member checks instances. */
+  readonly checks: boolean;
+  /** While it says no, the leader is not asked. */
+  readonly isNeeded: () => boolean;
+  readonly onAnswer: (answer: ChecksAnswer) => void;
+}
+
+const everyMs = 1_000;
+/** The same while there is something new to say. */
+const newsEveryMs = 200;
+
+/**
+ * Tells the leader each second what this member thinks of the instances that it checks, and hears who checks. News go
+ * sooner. Without checked instances, it is silent.
+ */
+export class LeaderContact {
+  readonly #options: LeaderContactOptions;
+  readonly #opinions = new Sayings<SaidOpinion>(
+    (a, b) => a.failure > 0 === b.failure > 0 && a.incarnation === b.incarnation && a.specRevision === b.specRevision,
+  );
+  #mark = 0;
+  #timer: Timer | undefined;
+  /** The next question comes within `newsEveryMs`, or is under way. */
+  #isSoon = false;
+  #isStopped = false;
+
+  constructor(options: LeaderContactOptions) {
+    this.#options = options;
+  }
+
+  /** Begins to ask, if it is needed. */
+  start(): void {
+    if (this.#timer === undefined && !this.#isStopped && this.#options.isNeeded()) this.#askIn(0);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** @param failure What this member thinks; undefined: it does not check the instance. */
+  say({ failure: recorded, incarnation, key, specRevision }: CheckedInstance, failure: number | undefined): void {
+    const isKnown = failure === undefined || failure > 0 === recorded > 0;
+    this.#opinions.say(key, isKnown ? undefined : { incarnation, specRevision, failure });
+    if (this.#isSoon || this.#timer === undefined || !this.#opinions.hasMore) return;
+    this.#timer.cancel();
+    this.#askIn(newsEveryMs);
+  }
+
+  #askIn(ms: number): void {
+    this.#isSoon = ms < everyMs;
+    this.#timer = this.#options.clock.setTimer(ms, () => void this.#ask(), { unref: true });
+  }
+
+  async #ask(): Promise<void> {
+    this.#isSoon = true;
+    if (!this.#options.isNeeded()) {
+      this.#timer = undefined;
+      return;
+    }
+    const answer = await this.#answer();
+    if (this.#isStopped) return;
+    if (answer !== undefined) this.#hear(answer);
+    this.#askIn(answer !== undefined && this.#opinions.hasMore ? newsEveryMs : everyMs);
+  }
+
+  async #answer(): Promise<ChecksAnswer | undefined> {
+    const { checks, listeners, replica } = this.#options;
+    const leader: MemberId = levelAllows(replica.state.featureLevel, 'callable') ? replica.status().leader : '';
+    if (leader === '') return undefined;
+    const question = checksQuestion.encode({
+      mark: this.#mark,
+      checks,
+      listeners: listeners().slice(0, listenersMax),
+      opinions: this.#opinions.next(sayingsMax),
+    });
+    return checksAnswer.answerIn(await replica.ask(leader, 'checks', question));
+  }
+
+  #hear(answer: ChecksAnswer): void {
+    this.#mark = answer.mark;
+    if (answer.isNew) this.#opinions.startAnew();
+    else this.#opinions.heard();
+    this.#options.onAnswer(answer);
+  }
+}

@@ -1,0 +1,115 @@
+import type { Clock } from '../../base/clock.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { Random } from '../../base/random.ts';
+import type { Duty, DutyParts } from '../../core/replica/duty.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import { type ChecksAnswer, checksAnswer, checksQuestion, type Listener } from './check-messages.ts';
+import { CheckedInstances } from './checked-instances.ts';
+import { Checker } from './checker.ts';
+import { DrainKeeper } from './drain-keeper.ts';
+import { DrainedServices } from './drained-services.ts';
+import { LeaderContact } from './leader-contact.ts';
+import type { Probe } from './probe.ts';
+import { Removals } from './removals.ts';
+import { reportAnswer, reportQuestion } from './report-messages.ts';
+import { type InstanceReader, StateFollower } from './state-follower.ts';
+import { takeReport } from './take-report.ts';
+import type { CheckReport, ChecksReport, HealthReport, HealthReports } from './types.ts';
+import { Verdicts } from './verdicts.ts';
+
+export interface MemberHealthOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Undefined: this member checks no instance. */
+  readonly probe: Probe | undefined;
+  /** Where this member listens. */
+  readonly listeners: () => readonly Listener[];
+  /** Further leader tasks that follow the instances with checks. */
+  readonly tasks?: readonly (Duty & InstanceReader)[];
+}
+
+/** All that a member does to find out which instances work, as one of many and as the leader. */
+export class MemberHealth implements ChecksReport, HealthReports {
+  readonly #options: MemberHealthOptions;
+  readonly #instances = new CheckedInstances();
+  readonly #drained = new DrainedServices();
+  readonly #checker: Checker;
+  readonly #contact: LeaderContact;
+  #verdicts: Verdicts | undefined;
+  #listeners: readonly Listener[] = [];
+
+  constructor(options: MemberHealthOptions) {
+    this.#options = options;
+    const { clock, probe, random, replica } = options;
+    this.#checker = new Checker({
+      clock,
+      random,
+      instances: this.#instances,
+      memberId: () => replica.memberId,
+      probe: probe ?? (() => Promise.resolve({ unknown: 'this member checks no instance' })),
+      onOpinion: (instance, failure) => this.#contact.say(instance, failure),
+    });
+    this.#contact = new LeaderContact({
+      clock,
+      replica,
+      listeners: options.listeners,
+      checks: probe !== undefined,
+      isNeeded: () => this.#checker.size > 0,
+      onAnswer: (answer) => this.#hear(answer),
+    });
+    this.#instances.listen({ added: () => this.#contact.start() });
+    new StateFollower({ replica, clock, readers: [this.#instances, this.#drained, ...(options.tasks ?? [])] });
+    replica.onQuestion('checks', async (from, question) =>
+      checksAnswer.encode(this.#leader().answer(from, checksQuestion.decode(question))),
+    );
+    replica.onQuestion('health', async (_from, question) =>
+      reportAnswer.encode(await this.#leader().report(reportQuestion.decode(question))),
+    );
+  }
+
+  /** What this member does while it leads. */
+  duties(parts: DutyParts): readonly Duty[] {
+    const { random, replica } = this.#options;
+    const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];
+    this.#verdicts = new Verdicts({ ...parts, random, instances: this.#instances, members });
+    return [
+      this.#verdicts,
+      new Removals({ ...parts, instances: this.#instances }),
+      new DrainKeeper({ ...parts, drained: this.#drained }),
+      ...(this.#options.tasks ?? []),
+    ];
+  }
+
+  /** Where members listen, as far as this one knows. */
+  get listeners(): readonly Listener[] {
+    return this.#listeners;
+  }
+
+  checksOf(namespace: string, service: string, ids: readonly string[]): readonly CheckReport[] {
+    return this.#checker.checksOf(namespace, service, ids);
+  }
+
+  report(report: HealthReport): Promise<{ readonly ttlMs: number }> {
+    return takeReport(this.#options.replica, report);
+  }
+
+  /** Ends all checks. */
+  stop(): void {
+    this.#contact.stop();
+    this.#checker.stop();
+  }
+
+  #hear({ doubts, isNew, listeners, members }: ChecksAnswer): void {
+    if (isNew) this.#checker.forgetDoubts();
+    for (const { key, value } of doubts) this.#checker.setDoubted(key, value === true);
+    if (members.length === 0) return;
+    this.#listeners = listeners;
+    this.#checker.setMembers(members);
+  }
+
+  #leader(): Verdicts {
+    if (this.#verdicts === undefined) throw new RollcallError('NOT_SERVING', 'this member is starting');
+    return this.#verdicts;
+  }
+}

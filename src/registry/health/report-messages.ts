@@ -1,0 +1,35 @@
+import { peerMessage } from '../../base/encoding/peer-message.ts';
+import { fields, flag, text, variant, varint } from '../../base/encoding/record-shape.ts';
+import type { InstanceName } from '../../core/state-machine/types.ts';
+import type { HealthReport } from './types.ts';
+
+// The question `health`: a member takes the report of a service to the leader.
+
+/** Why the leader does not take a report. */
+export type ReportProblem =
+  /** The instance is not registered. */
+  | { readonly kind: 'absent' }
+  /** It has no check, or one that is no business of the service. */
+  | { readonly kind: 'other-check' }
+  | { readonly kind: 'other-incarnation'; readonly incarnation: number };
+
+export type ReportAnswer = { readonly kind: 'taken'; readonly ttlMs: number } | ReportProblem;
+
+export const reportQuestion = peerMessage(
+  'report of a service',
+  fields<HealthReport>({
+    name: fields<InstanceName>({ namespace: text, service: text, id: text }),
+    failing: flag,
+    incarnation: varint,
+  }),
+);
+
+export const reportAnswer = peerMessage(
+  'answer to a report',
+  variant<ReportAnswer>('answer to a report', {
+    taken: fields({ ttlMs: varint }),
+    absent: fields({}),
+    'other-check': fields({}),
+    'other-incarnation': fields({ incarnation: varint }),
+  }),
+);

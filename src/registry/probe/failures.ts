@@ -1,0 +1,61 @@
+import { rollcall } from '../../gen/rollcall.js';
+import type { ProbeResult } from '../health/probe.ts';
+
+const { CheckFailure } = rollcall.v1;
+
+export const failures = {
+  none: CheckFailure.CHECK_FAILURE_UNSPECIFIED,
+  refused: CheckFailure.CHECK_FAILURE_REFUSED,
+  timeout: CheckFailure.CHECK_FAILURE_TIMEOUT,
+  unreachable: CheckFailure.CHECK_FAILURE_UNREACHABLE,
+  name: CheckFailure.CHECK_FAILURE_NAME,
+  tls: CheckFailure.CHECK_FAILURE_TLS,
+  protocol: CheckFailure.CHECK_FAILURE_PROTOCOL,
+  status: CheckFailure.CHECK_FAILURE_STATUS,
+} as const;
+
+const dialFailures: ReadonlyMap<string, number> = new Map([
+  ['ECONNREFUSED', failures.refused],
+  // It was accepted, and ended at once.
+  ['ECONNRESET', failures.protocol],
+  ['ETIMEDOUT', failures.timeout],
+  ['EHOSTUNREACH', failures.unreachable],
+  ['ENETUNREACH', failures.unreachable],
+]);
+
+/** Why no connection came about. Any other reason, such as EMFILE, lies with this machine. */
+export function dialFailure(error: Error): ProbeResult {
+  const code = codeOf(error);
+  const failure = dialFailures.get(code);
+  return failure === undefined ? { unknown: `cannot connect: ${code}` } : { failure };
+}
+
+/** The machine has answered, and does not take the connection. */
+export function isRefusal(result: ProbeResult): boolean {
+  return 'failure' in result && (result.failure === failures.refused || result.failure === failures.protocol);
+}
+
+/**
+ * The result of a name with several addresses. This machine cannot even try some, mostly those of IPv6; they do not
+ * hide what another one gave.
+ */
+export function mostTelling(earlier: ProbeResult | undefined, latest: ProbeResult): ProbeResult {
+  return earlier !== undefined && weight(earlier) > weight(latest) ? earlier : latest;
+}
+
+function weight(result: ProbeResult): number {
+  if (!('failure' in result)) return 0;
+  return result.failure === failures.unreachable ? 1 : 2;
+}
+
+/** Why a connection broke. `otherwise` is for what the error does not tell. */
+export function breakFailure(error: Error, otherwise: number): number {
+  const code = codeOf(error);
+  if (code === 'ETIMEDOUT') return failures.timeout;
+  // A server that misses a client certificate says so after the handshake.
+  return code.startsWith('ERR_SSL') ? failures.tls : otherwise;
+}
+
+function codeOf(error: Error): string {
+  return 'code' in error ? String(error.code) : error.message;
+}

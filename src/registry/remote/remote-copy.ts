@@ -1,0 +1,98 @@
+import type { RemoteInstances } from '../api/traffic/remote-types.ts';
+import { rollcall } from '../../gen/rollcall.js';
+import type { ServiceName } from '../../core/state-machine/interfaces.ts';
+import { remoteBounds } from './bounds.ts';
+import { checkedView, whole } from './checked-view.ts';
+
+const { WatchBatchKind: kinds, WatchEventKind } = rollcall.v1;
+
+/** The last good instances of one service of another cluster. A batch changes them as a whole, or not at all. */
+export class RemoteCopy {
+  readonly name: ServiceName;
+  /** Of the instances, and of a batch that is not complete. */
+  #bytes = { kept: 0, coming: 0 };
+  #views: Map<string, Uint8Array> | undefined;
+  #instances: RemoteInstances | undefined;
+  /** The batch so far, by id; undefined: that instance has left. */
+  #coming = new Map<string, Uint8Array | undefined>();
+  #resume = { revision: 0, clusterId: '' };
+  #changedAt = 0;
+
+  constructor({ namespace, service }: ServiceName) {
+    this.name = { namespace, service };
+  }
+
+  get bytes(): number {
+    return this.#bytes.kept + this.#bytes.coming;
+  }
+
+  /** Undefined: there are none yet. */
+  get instances(): RemoteInstances | undefined {
+    if (this.#views !== undefined) this.#instances ??= { views: [...this.#views.values()], revision: this.#changedAt };
+    return this.#instances;
+  }
+
+  /** Forgets an incomplete batch, and returns the request for a watch that continues. */
+  request(watchId: number): rollcall.v1.WatchCreate.$Properties {
+    this.dropBatch();
+    const { clusterId, revision: resumeRevision } = this.#resume;
+    return {
+      ...this.name,
+      watchId,
+      resumeRevision,
+      clusterId,
+      progressIntervalMs: remoteBounds.progressMs,
+      obeysRoutes: true,
+    };
+  }
+
+  dropBatch(): void {
+    this.#coming = new Map();
+    this.#bytes.coming = 0;
+  }
+
+  /** That cluster does not allow the instances to be read any more. */
+  forget(): void {
+    this.#views = this.#instances = undefined;
+    this.#bytes.kept = 0;
+    this.#resume = { revision: 0, clusterId: '' };
+  }
+
+  /** Takes a part of a batch, and returns whether the instances have changed. Throws for one that cannot be. */
+  take({ events, fromRevision, header, kind, more, toRevision }: rollcall.v1.WatchResponse): boolean {
+    const isWhole = kind === kinds.WATCH_BATCH_KIND_SNAPSHOT || kind === kinds.WATCH_BATCH_KIND_RESET;
+    const follows = kind === kinds.WATCH_BATCH_KIND_DELTA || kind === kinds.WATCH_BATCH_KIND_PROGRESS;
+    const fits = follows && this.#views !== undefined && fromRevision === this.#resume.revision;
+    const clusterId = header?.clusterId ?? '';
+    if (!(isWhole || fits) || !/^(?:[0-9a-f]{32})?$/.test(clusterId))
+      throw new Error('a batch that does not follow the last one');
+    whole(toRevision);
+    for (const event of events) this.#note(event);
+    if (more) return false;
+    this.#resume = { revision: toRevision, clusterId };
+    if (!isWhole && this.#coming.size === 0) return false;
+    const views = isWhole ? new Map<string, Uint8Array>() : (this.#views ?? new Map<string, Uint8Array>());
+    if (isWhole) this.#bytes.kept = 0;
+    for (const [id, view] of this.#coming) {
+      this.#bytes.kept += (view?.length ?? 0) - (views.get(id)?.length ?? 0);
+      if (view === undefined) views.delete(id);
+      else views.set(id, view);
+    }
+    this.dropBatch();
+    this.#views = views;
+    this.#instances = undefined;
+    this.#changedAt = toRevision;
+    return true;
+  }
+
+  #note({ instance, key, kind }: rollcall.v1.WatchEvent.$Properties): void {
+    const isPut = kind === WatchEventKind.WATCH_EVENT_KIND_PUT;
+    const { id, view } = isPut ? checkedView(instance ?? {}, this.name) : { id: key?.id ?? '', view: undefined };
+    this.#coming.set(id, view);
+    // An entry costs memory even if it is empty.
+    this.#bytes.coming += (view?.length ?? id.length) + 32;
+    const { serviceBytesMax } = remoteBounds;
+    const isOver = this.#bytes.coming > serviceBytesMax || (isPut && this.#bytes.kept > serviceBytesMax);
+    if (isOver) throw new Error(`more than ${serviceBytesMax} bytes of instances`);
+  }
+}

@@ -1,0 +1,139 @@
+import { X509Certificate } from 'node:crypto';
+import { access } from 'node:fs/promises';
+import { join } from 'node:path';
+import { unlessRefused } from '../api/traffic/cluster-view.ts';
+import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../api/traffic/remote-types.ts';
+import type { Clock } from '../../base/clock.ts';
+import { pemParts } from '../../base/security/pem.ts';
+import type { Quotas } from '../../base/limits/shared-quota.ts';
+import type { Channel } from '../../client/connection/channel.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import {
+  allServices,
+  policiesOf,
+  policyTableName,
+  type RemotePolicy,
+} from '../../core/state-machine/tables/policy-table.ts';
+import { remoteBounds } from './bounds.ts';
+import { type ClusterHost, RemoteCluster } from './remote-cluster.ts';
+
+export interface RemotesOptions {
+  readonly replica: Pick<Replica, 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
+  readonly clock: Clock;
+  /** Has a file NAME.token for each cluster that wants one; '': there are none. */
+  readonly tokenDirectory: string;
+  readonly quotas: () => Quotas;
+  /** See ClusterHost. */
+  readonly onContact?: ((cluster: string, problem: string) => void) | undefined;
+}
+
+interface Known {
+  readonly record: RemotePolicy;
+  readonly revision: number;
+  readonly cluster: RemoteCluster;
+}
+
+const corruptCa = 'its CA certificate is corrupt; repeat `rollcall remote add` with a valid --remote-ca';
+
+/** The other clusters, as the replicated records name them. */
+export class Remotes implements RemoteSource {
+  readonly #options: RemotesOptions;
+  readonly #known = new Map<string, Known>();
+  /** A fallback needs the instances elsewhere before the line is cut, or the own ones are gone. */
+  #standing: (() => void)[] = [];
+  #revision = 0;
+  #isStopped = false;
+
+  constructor(options: RemotesOptions) {
+    this.#options = options;
+    const { replica } = options;
+    replica.onReplaced(() => this.#update());
+    replica.onApplied(() => {
+      if (replica.state.table(policyTableName).lastChangedAt !== this.#revision) this.#update();
+    });
+  }
+
+  read(cluster: string, name: RemoteRequest): RemoteService | undefined {
+    const known = this.#known.get(cluster);
+    return known && { ...known.cluster.read(name), gateway: known.record.gateway };
+  }
+
+  listen(cluster: string, name: RemoteRequest, listener: () => void): () => void {
+    return this.#known.get(cluster)?.cluster.listen(name, listener) ?? (() => undefined);
+  }
+
+  reports(): RemoteReport[] {
+    return [...this.#known].map(([name, { cluster, record }]) => {
+      const dates = pemParts(record.ca).map(expiryOf);
+      const ends = dates.filter((ms) => !Number.isNaN(ms));
+      const report = cluster.report();
+      const problem = ends.length < dates.length ? corruptCa : report.problem;
+      const caExpiresMs = ends.length === 0 ? 0 : Math.max(1, ...ends);
+      return { name, servers: record.servers, gateway: record.gateway, caExpiresMs, ...report, problem };
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { cluster } of this.#known.values()) cluster.close();
+  }
+
+  #update(): void {
+    const { clock, replica } = this.#options;
+    if (this.#isStopped) return;
+    const table = replica.state.table(policyTableName);
+    this.#revision = table.lastChangedAt;
+    const before = new Map(this.#known);
+    this.#known.clear();
+    for (const { policy: record, revision, service: name } of policiesOf(table, 'remote')) {
+      const line = {
+        clock,
+        servers: record.servers,
+        connect: (address: string) => this.#connect(name, record, address),
+      };
+      const known = before.get(name);
+      if (known !== undefined && known.revision !== revision) known.cluster.reconnect(line);
+      this.#known.set(name, {
+        record,
+        revision,
+        cluster: known?.cluster ?? new RemoteCluster(line, this.#hostOf(name)),
+      });
+    }
+    for (const [name, { cluster }] of before) if (!this.#known.has(name)) cluster.close();
+    for (const stop of this.#standing) stop();
+    const named = [...policiesOf(table, 'fallback')].filter(({ service }) => service !== allServices);
+    this.#standing = named.flatMap((name) =>
+      name.policy.clusters.flatMap((cluster) =>
+        unlessRefused(() => this.#known.get(cluster)?.cluster.pin(name) ?? []).flat(),
+      ),
+    );
+  }
+
+  #hostOf(name: string): ClusterHost {
+    const { onContact, quotas, replica } = this.#options;
+    return {
+      ownId: () => replica.clusterId,
+      quota: quotas().create(`remote_services:${name}`, remoteBounds.servicesMax),
+      onContact: (problem) => onContact?.(name, problem),
+    };
+  }
+
+  /** Only with what the record and the token file say: the credentials of this process are for its own cluster. */
+  async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<Channel> {
+    const { tokenDirectory } = this.#options;
+    const { channelWith } = await import('../../client/connection/grpc-channel.ts');
+    const file = join(tokenDirectory, `${name}.token`);
+    const isThere = (error: NodeJS.ErrnoException): boolean => error.code !== 'ENOENT';
+    const hasToken = tokenDirectory !== '' && (await access(file).then(() => true, isThere));
+    return channelWith(address, ca === '' ? undefined : { ca }, hasToken ? file : undefined);
+  }
+}
+
+/** NaN for a corrupt certificate, which an earlier version may have stored. */
+function expiryOf(pem: string): number {
+  try {
+    return Date.parse(new X509Certificate(pem).validTo);
+  } catch {
+    return Number.NaN;
+  }
+}

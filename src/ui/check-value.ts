@@ -1,0 +1,21 @@
+import { readSchema, schemaFaults } from '../client/config/schema-check.ts';
+import { call, Refused, Silent } from './api.ts';
+import { bytesOf, type ConfigJson } from './model.ts';
+
+/** Checks a value by the schemas of its key, which members do not do. Rejects as a call does. */
+export async function checkValue(namespace: string, key: string, value: string): Promise<void> {
+  const schemaAt = (schema: string): Promise<Uint8Array | undefined> =>
+    readSchema(async () => {
+      const { entry } = await call<{ readonly entry?: ConfigJson }>('config/get', { namespace, key: schema });
+      return entry && bytesOf(entry);
+    });
+  let faults: string | undefined;
+  try {
+    faults = await schemaFaults([{ key, value: new TextEncoder().encode(value) }], schemaAt);
+  } catch (error) {
+    if (error instanceof Refused || error instanceof Silent) throw error;
+    // The member was upgraded since the page was opened, and has other files.
+    faults = 'cannot be checked: a part of this page is missing; copy the value, and reload the page';
+  }
+  if (faults !== undefined) throw new Refused({ status: 400, field: 'value', detail: faults });
+}

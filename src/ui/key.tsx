@@ -1,0 +1,190 @@
+import { useRef, useState } from 'preact/hooks';
+import { nextKeyOf } from '../client/config/next-key.ts';
+import { call, Refused } from './api.ts';
+import { Time } from './history.tsx';
+import { useCall } from './hooks.ts';
+import { KeyForm } from './key-form.tsx';
+import { useKey } from './key-hooks.ts';
+import { changedLines } from './line-diff.ts';
+import { commandOf, type ConfigJson, valueOf } from './model.ts';
+import { Command, Fold, Terminal, Title, Trouble } from './parts.tsx';
+import { linkToKey } from './route.ts';
+
+interface KeyProps {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** The page stands still for so long at most. */
+const searchMsMax = 300;
+
+/** One key: its value, its versions, what each has changed, and how to go back. */
+export function Key({ name, namespace }: KeyProps) {
+  const request = { namespace, key: name };
+  const live = useKey(namespace, name);
+  const entry = live.value?.find(({ key }) => key === name);
+  const next = live.value?.find(({ key }) => key === nextKeyOf(name));
+  const { again, value, ...called } = useCall<{ entries: readonly ConfigJson[] }>('config/history', request, entry);
+  // The stream has all keys that begin like this one. A user with a right to this key alone may not open it.
+  const mayNotFollow = live.trouble instanceof Refused && live.trouble.status === 403;
+  const trouble = called.trouble ?? (mayNotFollow ? undefined : live.trouble);
+  const [isRevealed, setRevealed] = useState(false);
+  const versions = value?.entries ?? [];
+  const [present] = versions;
+  const isHidden = versions.some(({ secret }) => secret) && !isRevealed;
+  return (
+    <>
+      <nav aria-label="Path">
+        <a href={`#/configuration/${encodeURIComponent(namespace)}`}>Configuration</a>
+      </nav>
+      <Title>{name}</Title>
+      {trouble !== undefined && <Trouble error={trouble} />}
+      {value !== undefined && present === undefined && (
+        <p class="note">There is no such key, and the members remember none. Look at the list of all keys.</p>
+      )}
+      {present !== undefined && (
+        <div class="columns">
+          <section aria-label="Value">
+            {isHidden ? (
+              <button type="button" onClick={() => setRevealed(true)}>
+                Show the secret value
+              </button>
+            ) : (
+              <pre tabIndex={0}>
+                {present.deleted ? 'It was deleted.' : (valueOf(present) ?? 'The value is no text.')}
+              </pre>
+            )}
+            {next !== undefined && (
+              <p class="note">
+                A release gives {next.flags ?? 0} % of the instances{' '}
+                <a href={linkToKey(namespace, next.key)}>another value</a>.
+              </p>
+            )}
+            <Fold summary={present.deleted ? 'Create it again…' : 'Change the value…'}>
+              {(close) => (
+                <KeyForm
+                  namespace={namespace}
+                  name={name}
+                  present={present.deleted ? undefined : present}
+                  isHidden={isHidden}
+                  onDone={() => {
+                    close();
+                    again();
+                  }}
+                />
+              )}
+            </Fold>
+            <h2>Versions</h2>
+            <ol class="versions">
+              {versions.map((each, i) => (
+                <li key={each.version} class="note">
+                  <Version
+                    names={request}
+                    present={present}
+                    version={each}
+                    before={versions[i + 1]}
+                    isHidden={isHidden}
+                    onDone={again}
+                  />
+                </li>
+              ))}
+            </ol>
+          </section>
+          <Terminal
+            commands={['get', 'edit', 'history', ...(next === undefined ? [] : ['promote', 'abort'])].map((each) =>
+              commandOf(['config', each, name], namespace),
+            )}
+          />
+        </div>
+      )}
+    </>
+  );
+}
+
+interface VersionProps {
+  readonly names: { readonly namespace: string; readonly key: string };
+  readonly present: ConfigJson;
+  readonly version: ConfigJson;
+  readonly before: ConfigJson | undefined;
+  readonly isHidden: boolean;
+  readonly onDone: () => void;
+}
+
+function Version({ before, isHidden, names, onDone, present, version }: VersionProps) {
+  const isPresent = version === present;
+  return (
+    <details>
+      <summary>
+        <strong>
+          Version {version.version}
+          {isPresent && ', the present one'}
+        </strong>{' '}
+        {version.deleted && 'deleted '}by {version.identity}, <Time ms={Number(version.timeMs)} />
+        {version.reason === '' ? '' : `: ${version.reason}`}
+      </summary>
+      {isHidden ? <p class="quiet">The value is secret.</p> : <Difference before={before} after={version} />}
+      {!isPresent && !version.deleted && (
+        <Rollback names={names} present={present} to={version.version} onDone={onDone} />
+      )}
+    </details>
+  );
+}
+
+function Difference({ after, before }: { readonly before: ConfigJson | undefined; readonly after: ConfigJson }) {
+  const textOf = (entry: ConfigJson): string => (entry.deleted ? '' : (valueOf(entry) ?? ''));
+  if ([before, after].some((entry) => entry !== undefined && valueOf(entry) === undefined)) {
+    return <p class="quiet">The value is no text.</p>;
+  }
+  if (before === undefined) return <pre tabIndex={0}>{textOf(after)}</pre>;
+  const lines = changedLines(textOf(before), textOf(after), searchMsMax);
+  if (lines === undefined) return <p class="quiet">Too much differs from the version before.</p>;
+  if (lines.length === 0) return <p class="quiet">The value is that of the version before.</p>;
+  return (
+    <pre tabIndex={0} aria-label={`Difference to version ${before.version}`}>
+      {lines.map((line, i) => (
+        <span key={i} class={{ '+': 'added', '-': 'removed' }[line[0] ?? '']}>
+          {line}
+        </span>
+      ))}
+    </pre>
+  );
+}
+
+interface RollbackProps {
+  readonly names: { readonly namespace: string; readonly key: string };
+  readonly present: ConfigJson;
+  readonly to: string;
+  readonly onDone: () => void;
+}
+
+/** Makes the value of an earlier version the present one, unless somebody has changed the key meanwhile. */
+function Rollback({ names, onDone, present, to }: RollbackProps) {
+  const field = useRef<HTMLInputElement>(null);
+  const [error, setError] = useState<Error>();
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    const reason = field.current?.value ?? '';
+    // A deleted key has no version to compare.
+    const ifVersion = present.deleted ? '0' : present.version;
+    call('config/rollback', { ...names, toVersion: to, ifVersion, reason }).then(
+      () => {
+        setError(undefined);
+        onDone();
+      },
+      (refused: unknown) => setError(refused as Error),
+    );
+  };
+  return (
+    <>
+      <form class="change" onSubmit={onSubmit}>
+        <label>
+          Reason
+          <input ref={field} maxLength={256} />
+        </label>
+        <button type="submit">Roll back</button>
+        <Command text={commandOf(['config', 'rollback', names.key, '--to', to], names.namespace)} />
+      </form>
+      {error !== undefined && <Trouble error={error} />}
+    </>
+  );
+}

@@ -1,0 +1,112 @@
+// What the map shows of the arrows and services that there are.
+import { callerText, figuresOf, shortName } from '../format/map-text.ts';
+import type { MapArrow } from '../client/traffic/map-types.ts';
+import type { Link } from './map-layout.ts';
+import { type ServiceCount, troubleOf } from './model.ts';
+
+/** `rollcall.v1.GetMapResponse`. */
+export interface MapJson {
+  readonly arrows: readonly (Omit<MapArrow, Figure> & Record<Figure, string>)[];
+  readonly truncated: boolean;
+  readonly silentMembers: readonly string[];
+}
+
+type Figure = 'callsPerMinute' | 'errorsPerMinute' | 'meanUs' | 'slowestUs';
+
+export interface Arrow extends MapArrow, Link {}
+
+export interface MapNode {
+  readonly label: string;
+  /** Undefined: it is no service. */
+  readonly count: ServiceCount | undefined;
+  /** As `troubleOf`; -1: it only calls, and need not be registered. */
+  readonly level: number;
+}
+
+export interface Chosen {
+  /** All that the filter lets through, the important ones first. */
+  readonly listed: readonly Arrow[];
+  readonly nodes: ReadonlyMap<string, MapNode>;
+  /** What is drawn, in an order that figures do not change. */
+  readonly names: readonly string[];
+  readonly links: readonly Arrow[];
+}
+
+const nodesMax = 24;
+/** The other places are for those that they call or are called by. */
+const seedsMax = 16;
+const linksMax = 48;
+/** Where not all fit, one service brings no more callers, and no more that it calls: it would take all places. */
+const fanMax = 7;
+
+/**
+ * Few enough to read: what is searched for or sick, then the ends of the arrows that fail or are busiest.
+ * @param focus `namespace/service`; '': none.
+ */
+export function choose(json: MapJson, services: readonly ServiceCount[], focus: string, text: string): Chosen {
+  const counts = new Map(services.map((each) => [`${each.namespace}/${each.service}`, each]));
+  const nodes = new Map<string, MapNode>();
+  const add = (name: string, isCalled: boolean, label = shortName(name)): void => {
+    const [namespace = '', service = ''] = name.split('/');
+    const count = counts.get(name) ?? { namespace, service, registered: 0, callable: 0, degraded: false };
+    const level = isCalled || counts.has(name) ? troubleOf(count) : -1;
+    if (isCalled || !nodes.has(name)) nodes.set(name, { label, count: name[0] === '~' ? undefined : count, level });
+  };
+  const arrows = json.arrows.map((each): Arrow => {
+    const arrow = {
+      ...each,
+      from: each.caller || `~${each.identity}`,
+      to: each.target,
+      callsPerMinute: +each.callsPerMinute,
+      errorsPerMinute: +each.errorsPerMinute,
+      meanUs: +each.meanUs,
+      slowestUs: +each.slowestUs,
+    };
+    add(arrow.from, false, callerText(arrow));
+    add(arrow.to, true);
+    return arrow;
+  });
+  // The filter also finds a service without arrows.
+  for (const name of focus ? [focus] : text ? counts.keys() : []) add(name, false);
+  const levelOf = (name: string): number => Math.max(0, nodes.get(name)?.level ?? 0);
+  const sickFirst = (a: string, b: string): number => levelOf(b) - levelOf(a);
+  const isFound = (name: string): boolean => !!nodes.get(name)?.label.toLowerCase().includes(text.toLowerCase());
+  // By powers of two, so that the picture stays while the figures waver.
+  const rankOf = ({ callsPerMinute, errorsPerMinute, to }: Arrow): number =>
+    Math.clz32(errorsPerMinute) * 200 - levelOf(to) * 40 + Math.clz32(callsPerMinute);
+  const listed = arrows.filter(({ from, to }) => isFound(from) || isFound(to)).sort((a, b) => rankOf(a) - rankOf(b));
+  const seeds = [...nodes.keys()].filter(text ? isFound : levelOf).sort(sickFirst);
+  const drawn = new Set([...(focus ? [focus] : []), ...seeds.slice(0, seedsMax)]);
+  const draw = (...names: readonly string[]): void => {
+    if (drawn.size + names.filter((name) => !drawn.has(name)).length <= nodesMax) {
+      for (const name of names) drawn.add(name);
+    }
+  };
+  // Each of these first gets its most important arrow, so that none stands alone.
+  const firsts = [...drawn].flatMap((name) => listed.find(({ from, to }) => from === name || to === name) ?? []);
+  const taken: Arrow[] = [];
+  for (const arrow of new Set([...firsts, ...listed])) {
+    if (drawn.size === nodesMax) break;
+    const isFull = (end: keyof Link): boolean => taken.filter((each) => each[end] === arrow[end]).length >= fanMax;
+    if (nodes.size > nodesMax && (isFull('from') || isFull('to'))) continue;
+    draw(arrow.from, arrow.to);
+    if (drawn.has(arrow.from) && drawn.has(arrow.to)) taken.push(arrow);
+  }
+  for (const name of seeds) draw(name);
+  const links = listed.filter(({ from, to }) => drawn.has(from) && drawn.has(to)).slice(0, linksMax);
+  return {
+    listed,
+    nodes,
+    names: [...drawn].sort().sort(sickFirst),
+    links: arrows.filter((each) => links.includes(each)),
+  };
+}
+
+export function arrowText(arrow: Arrow): string {
+  return `${callerText(arrow)} → ${shortName(arrow.to)}`;
+}
+
+export function figuresText(arrow: Arrow): string {
+  const { errors, mean, rate } = figuresOf(arrow);
+  return errors ? `${rate} · ${errors} errors · mean ${mean}` : rate || 'follows it; nothing is known about calls';
+}

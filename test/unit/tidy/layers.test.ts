@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest';
+import { layerViolations, isSimulated, readLayers } from './layers.ts';
+import { readText } from '../../kit/project/project.ts';
+import { sourceFile } from '../../kit/project/source-text.ts';
+
+const layers = readLayers(readText('docs/ARCHITECTURE.md'));
+
+function violations(path: string, specifier: string): string[] {
+  return layerViolations([sourceFile(path, `import { x } from '${specifier}';`)], layers);
+}
+
+describe('readLayers', () => {
+  it('reads the table of docs/ARCHITECTURE.md', () => {
+    expect(layers.layerOf.get('base')).toBe(0);
+    expect(layers.layerOf.get('server')).toBe(6);
+    expect(layers.layerOf.get('cli')).toBe('side');
+    expect(layers.named.get('registry/api')).toEqual(new Set(['registry/auth', 'registry/health']));
+  });
+
+  it('refuses a text without the table, and a layer that is no number', () => {
+    expect(() => readLayers('# Nothing')).toThrow(/no table/);
+    expect(() => readLayers('| layer | folder | may import |\n|---|---|---|\n| x | `a` | |\n')).toThrow(/layer of a/);
+  });
+});
+
+describe('layerViolations', () => {
+  it.each([
+    ['src/core/replica/loop.ts', '../raft/core.ts'],
+    ['src/registry/api/discover.ts', '../auth/rules.ts'],
+    ['src/core/raft/core.ts', './log.ts'],
+    ['src/client/client.ts', '../gen/rollcall.js'],
+    ['src/cli/commands/serve.ts', '../../server/member.ts'],
+    ['src/server/member.ts', '../daemon/telemetry/log.ts'],
+    ['src/server/member.ts', 'pino'],
+  ])('lets %s import %s', (path, specifier) => {
+    expect(violations(path, specifier)).toEqual([]);
+  });
+
+  it.each([
+    ['src/core/raft/core.ts', '../storage/disk.ts', /raft may not import core\/storage/],
+    ['src/core/raft/core.ts', '../state-machine/catalog.ts', /raft may not import core\/state-machine/],
+    ['src/base/bytes.ts', '../gen/rollcall.js', /base may not import gen/],
+    ['src/registry/auth/rules.ts', '../api/discover.ts', /auth may not import registry\/api/],
+    ['src/client/client.ts', '../registry/api/types.ts', /client may not import registry\/api/],
+    ['src/cli/main.ts', '../core/replica/replica.ts', /cli may not import core\/replica/],
+    ['src/server/member.ts', '../cli/main.ts', /server may not import cli/],
+    ['src/server/member.ts', '../../test/kit/project/cluster.ts', /outside src/],
+    ['src/gateway/config.ts', '../server/config.ts', /gateway may not import server/],
+    ['src/misc/a.ts', './b.ts', /no row in the table/],
+  ])('refuses %s importing %s', (path, specifier, complaint) => {
+    expect(violations(path, specifier)).toEqual([expect.stringMatching(complaint)]);
+  });
+
+  it('holds the test kit to its own layers', () => {
+    const kit = readLayers(readText('docs/ARCHITECTURE.md'), 'test/kit');
+    const inKit = (path: string, specifier: string): string[] =>
+      layerViolations([sourceFile(path, `import { x } from '${specifier}';`)], kit);
+    expect(inKit('test/kit/simulator/run/a.ts', '../../twins/memory-disk.ts')).toEqual([]);
+    expect(inKit('test/kit/twins/a.ts', '../../../src/core/raft/raft-core.ts')).toEqual([]);
+    expect(inKit('test/kit/twins/a.ts', '../simulator/types.ts')).toEqual([
+      expect.stringMatching(/twins may not import simulator/),
+    ]);
+    expect(inKit('test/kit/twins/a.ts', '../../raft/member.ts')).toEqual([expect.stringMatching(/outside test\/kit/)]);
+  });
+
+  it('leaves other tests and scripts alone', () => {
+    expect(violations('test/raft/core.test.ts', '../../src/storage/disk.ts')).toEqual([]);
+  });
+});
+
+describe('isSimulated', () => {
+  it('holds for layers 0 to 4 and the client', () => {
+    const folders = ['base', 'core/raft', 'registry/api', 'client', 'frontends/grpc', 'server', 'cli'];
+    expect(folders.filter((folder) => isSimulated(layers, folder))).toEqual([
+      'base',
+      'core/raft',
+      'registry/api',
+      'client',
+    ]);
+  });
+});
