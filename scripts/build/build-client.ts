@@ -1,9 +1,10 @@
 // Makes the client library of dist/client: one CommonJS file, which programs of both kinds can load, so that a process
 // has one ClientError. It has a protobufjs of its own, whose settings do not reach the program's.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { build, type Metafile } from 'esbuild';
+import { publicModules } from './public-modules.ts';
 
 /** What programs import by the name of the package. Each has types in the folder of the library. */
 const entries = ['src/client/index.ts', 'src/client/grpc.ts', 'src/testkit/index.ts'];
@@ -12,7 +13,7 @@ export async function buildClient(
   root: string,
   target: string,
 ): Promise<{ readonly files: readonly string[]; readonly metafile: Metafile }> {
-  const modules = modulesOf(root);
+  const modules = new Map(Object.entries(publicModules).map(([name, path]) => [name, `src/client/${path}`]));
   const exported = await exportsOf(root, modules);
   const { metafile } = await build({
     absWorkingDir: root,
@@ -38,21 +39,6 @@ export async function buildClient(
   // Programs import single modules of the library by their paths, such as dist/client/client.js.
   for (const [name, values] of exported) write(`${name}.js`, `export { ${values.join(', ')} } from './library.cjs';\n`);
   return { files: [...made, ...declarations(root, join(target, 'types'))], metafile };
-}
-
-/**
- * The path of each module by its name, without its folder: programs name modules alone, so these can move between
- * folders. Those of grpc-js are parts of `rollcall/grpc`, and have no paths of their own.
- */
-function modulesOf(root: string): ReadonlyMap<string, string> {
-  const files = readdirSync(join(root, 'src/client'), { recursive: true, encoding: 'utf8' }).sort();
-  const paths = new Map<string, string>();
-  for (const file of files.filter((each) => each.endsWith('.ts') && !each.startsWith('grpc-js'))) {
-    const name = basename(file, '.ts');
-    if (paths.has(name)) throw new Error(`src/client has two modules with the name ${name}`);
-    paths.set(name, `src/client/${file}`);
-  }
-  return paths;
 }
 
 /** What each module exports at run time. */
@@ -92,10 +78,10 @@ function declarations(root: string, target: string): readonly string[] {
   };
   for (const entry of entries) read(join(target, relative('src', entry).replace(/\.ts$/, '.d.ts')));
   // Programs name the types of a module without its folder too.
-  for (const path of files.keys()) {
-    const [, folder = 'grpc-js', name = ''] = /^client\/([\w-]+)\/(.+)\.d\.ts$/.exec(relative(target, path)) ?? [];
-    const short = join(target, 'client', `${name}.d.ts`);
-    if (folder !== 'grpc-js') files.set(short, `export * from './${folder}/${name}.js';\n`);
+  for (const [name, source] of Object.entries(publicModules)) {
+    const path = source.slice(0, -'.ts'.length);
+    if (path === name || !files.has(join(target, `client/${path}.d.ts`))) continue;
+    files.set(join(target, `client/${name}.d.ts`), `export * from './${path}.js';\n`);
   }
   // Released paths of two modules that are now in src/base.
   mkdirSync(join(target, 'balance'), { recursive: true });
