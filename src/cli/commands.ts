@@ -4,6 +4,7 @@ import { addCheckCommand } from './registry/check-command.ts';
 import { addClusterCommand } from './cluster/cluster-command.ts';
 import { addCompletionCommand } from './completion/completion-command.ts';
 import { addConfigCommand } from './config/config-command.ts';
+import { commandIn, type CommandName, commandTable, commandWord } from './command-table.ts';
 import type { CliIo } from './context.ts';
 import { addDeregisterCommand } from './registry/deregister-command.ts';
 import { addDevCommand } from './serve/dev-command.ts';
@@ -43,74 +44,52 @@ type AddCommand = (
   started: readonly string[] | undefined,
 ) => void;
 
-/** By the headings of the help. Some add a second command, which their keys name too. */
-const commandGroups: Readonly<Record<string, Readonly<Record<string, AddCommand>>>> = {
-  'Run:': { dev: addDevCommand, init: addInitCommand, serve: addServeCommand },
-  'Register:': {
-    run: addRunCommand,
-    register: addRegisterCommand,
-    deregister: addDeregisterCommand,
-    apply: addApplyCommand,
-    check: addCheckCommand,
-  },
-  'Call:': {
-    resolve: addResolveCommand,
-    explain: addExplainCommand,
-    trace: addTraceCommand,
-    map: addMapCommand,
-    drain: addDrainCommand,
-    route: addRouteCommand,
-    fallback: addFallbackCommand,
-    secure: addSecureCommand,
-    gateway: addGatewayCommand,
-  },
-  'Read:': {
-    services: addServicesCommand,
-    discover: addDiscoverCommand,
-    watch: addWatchCommand,
-    history: addHistoryCommand,
-  },
-  'Configure:': {
-    config: (program, io, _done, started) => addConfigCommand(program, io, started),
-    'lock locks': addLockCommands,
-  },
-  'Move:': { sync: addSyncCommand, import: addImportCommand, export: addExportCommand },
-  'Members:': {
-    status: addHealthCommand,
-    cluster: addClusterCommand,
-    remote: addRemoteCommand,
-    top: addTopCommand,
-    snapshot: addSnapshotCommand,
-    certs: addCertsCommand,
-    role: addRoleCommand,
-    token: addTokenCommand,
-    whoami: addWhoAmICommand,
-    'login logout': addLoginCommands,
-  },
-  'Help:': { 'complete-services complete-keys': addCompletionCommand },
+const definitions: Readonly<Record<CommandName, AddCommand>> = {
+  dev: addDevCommand,
+  init: addInitCommand,
+  serve: addServeCommand,
+  run: addRunCommand,
+  register: addRegisterCommand,
+  deregister: addDeregisterCommand,
+  apply: addApplyCommand,
+  check: addCheckCommand,
+  resolve: addResolveCommand,
+  explain: addExplainCommand,
+  trace: addTraceCommand,
+  map: addMapCommand,
+  drain: addDrainCommand,
+  route: addRouteCommand,
+  fallback: addFallbackCommand,
+  secure: addSecureCommand,
+  gateway: addGatewayCommand,
+  services: addServicesCommand,
+  discover: addDiscoverCommand,
+  watch: addWatchCommand,
+  history: addHistoryCommand,
+  config: (program, io, _done, started) => addConfigCommand(program, io, started),
+  lock: addLockCommands,
+  sync: addSyncCommand,
+  import: addImportCommand,
+  export: addExportCommand,
+  status: addHealthCommand,
+  cluster: addClusterCommand,
+  remote: addRemoteCommand,
+  top: addTopCommand,
+  snapshot: addSnapshotCommand,
+  certs: addCertsCommand,
+  role: addRoleCommand,
+  token: addTokenCommand,
+  whoami: addWhoAmICommand,
+  login: addLoginCommands,
+  completion: addCompletionCommand,
 };
 
-/** Adds the command that the arguments name; all if they name none, as for help and for a misspelt name. */
+/** Adds the command that the arguments name. Help, completion scripts and a misspelt name need all commands. */
 export function addCommands(args: readonly string[], ...given: Parameters<AddCommand>): void {
   const [program] = given;
-  const word = commandWord(args);
-  const all = Object.entries(commandGroups).flatMap(([group, commands]) =>
-    Object.entries(commands).map(([names, add]) => ({ group, names: names.split(' '), add })),
-  );
-  const named = all.filter(({ names }) => word !== undefined && names.includes(word));
-  for (const { group, add } of named.length > 0 ? named : all) {
-    program.commandsGroup(group);
-    add(...given);
+  const named = commandWord(args) === 'completion' ? undefined : commandIn(args);
+  for (const { group, name } of named === undefined ? commandTable : [named]) {
+    program.commandsGroup(`${group}:`);
+    definitions[name](...given);
   }
-}
-
-/** The first word that is neither an option nor its value. In front of it, --help asks for the help of the program. */
-function commandWord(args: readonly string[]): string | undefined {
-  for (let at = 0; at < args.length; at++) {
-    const arg = args[at] ?? '';
-    if (!arg.startsWith('-')) return arg;
-    if (arg === '-h' || arg === '--help') return undefined;
-    if (!arg.includes('=') && arg !== '--version') at++;
-  }
-  return undefined;
 }

@@ -25,16 +25,6 @@ function endWhileLoading(): void {
   }
 }
 
-/**
- * Both programs know all commands. Only one has the member, its checks, the reader of backups, the maker of
- * certificates and the sync, and takes longer to load. A command that needs these must be in this list. Finding one in
- * vain only costs time.
- */
-function runsMember(): boolean {
-  const words = ['dev', 'serve', 'gateway', 'check', 'init', 'certs', '--dry-run', 'recover', 'snapshot', 'sync'];
-  return process.argv.some((word) => words.includes(word) || /^--(?:from|to)(?:=|$)/.test(word));
-}
-
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < nodeMajorMin || (major === nodeMajorMin && minor < nodeMinorMin)) {
   process.stderr.write(
@@ -46,7 +36,8 @@ if (major < nodeMajorMin || (major === nodeMajorMin && minor < nodeMinorMin)) {
   if (process.pid === 1) endWhileLoading();
   try {
     const { runProgram } = require('../base/system-program.ts') as { runProgram: (file: string) => unknown };
-    runProgram(`${__dirname}/${runsMember() ? 'member' : 'main'}.cjs`);
+    const { bundleFor } = require('./command-table.ts') as { bundleFor: (args: readonly string[]) => string };
+    runProgram(`${__dirname}/${bundleFor(process.argv.slice(2))}.cjs`);
   } catch (error) {
     process.stderr.write(`rollcall could not start: ${error instanceof Error ? error.stack : String(error)}\n`);
     process.exitCode = 1;

@@ -1,0 +1,81 @@
+// The launcher reads this file before it loads a bundle, so it must import nothing.
+
+/** Both bundles define all commands. Only `member` has the member, gateway, sync and certificates, and loads slower. */
+type Bundle = 'main' | 'member';
+
+export interface CommandRow<Name extends string = CommandName> {
+  readonly name: Name;
+  /** Its heading in the help. */
+  readonly group: string;
+  /** `memberWith`: only this option or subcommand needs `member`. */
+  readonly bundle: Bundle | { readonly memberWith: string };
+  /** Further commands that the same function defines. */
+  readonly siblings?: readonly string[];
+}
+
+const rows = [
+  { name: 'dev', group: 'Run', bundle: 'member' },
+  { name: 'init', group: 'Run', bundle: 'member' },
+  { name: 'serve', group: 'Run', bundle: 'member' },
+  { name: 'run', group: 'Register', bundle: 'main' },
+  { name: 'register', group: 'Register', bundle: { memberWith: '--dry-run' } },
+  { name: 'deregister', group: 'Register', bundle: 'main' },
+  { name: 'apply', group: 'Register', bundle: { memberWith: '--dry-run' } },
+  { name: 'check', group: 'Register', bundle: 'member' },
+  { name: 'resolve', group: 'Call', bundle: 'main' },
+  { name: 'explain', group: 'Call', bundle: 'main' },
+  { name: 'trace', group: 'Call', bundle: 'main' },
+  { name: 'map', group: 'Call', bundle: 'main' },
+  { name: 'drain', group: 'Call', bundle: 'main' },
+  { name: 'route', group: 'Call', bundle: 'main' },
+  { name: 'fallback', group: 'Call', bundle: 'main' },
+  { name: 'secure', group: 'Call', bundle: 'main' },
+  { name: 'gateway', group: 'Call', bundle: 'member' },
+  { name: 'services', group: 'Read', bundle: 'main' },
+  { name: 'discover', group: 'Read', bundle: 'main' },
+  { name: 'watch', group: 'Read', bundle: 'main' },
+  { name: 'history', group: 'Read', bundle: 'main' },
+  { name: 'config', group: 'Configure', bundle: 'main' },
+  { name: 'lock', group: 'Configure', bundle: 'main', siblings: ['locks'] },
+  { name: 'sync', group: 'Move', bundle: 'member' },
+  { name: 'import', group: 'Move', bundle: 'member' },
+  { name: 'export', group: 'Move', bundle: 'member' },
+  { name: 'status', group: 'Members', bundle: 'main' },
+  { name: 'cluster', group: 'Members', bundle: { memberWith: 'recover' } },
+  { name: 'remote', group: 'Members', bundle: 'main' },
+  { name: 'top', group: 'Members', bundle: 'main' },
+  { name: 'snapshot', group: 'Members', bundle: 'member' },
+  { name: 'certs', group: 'Members', bundle: 'member' },
+  { name: 'role', group: 'Members', bundle: 'main' },
+  { name: 'token', group: 'Members', bundle: 'main' },
+  { name: 'whoami', group: 'Members', bundle: 'main' },
+  { name: 'login', group: 'Members', bundle: 'main', siblings: ['logout'] },
+  { name: 'completion', group: 'Help', bundle: 'main', siblings: ['complete-services', 'complete-keys'] },
+] as const satisfies readonly CommandRow<string>[];
+
+export type CommandName = (typeof rows)[number]['name'];
+
+/** In the order of the help. */
+export const commandTable: readonly CommandRow[] = rows;
+
+export function commandIn(args: readonly string[]): CommandRow | undefined {
+  const word = commandWord(args) ?? '';
+  return commandTable.find(({ name, siblings = [] }) => name === word || siblings.includes(word));
+}
+
+export function bundleFor(args: readonly string[]): Bundle {
+  const { bundle = 'main' } = commandIn(args) ?? {};
+  if (typeof bundle === 'string') return bundle;
+  return args.includes(bundle.memberWith) ? 'member' : 'main';
+}
+
+/** The first word that is neither an option nor its value. In front of it, --help asks for the help of the program. */
+export function commandWord(args: readonly string[]): string | undefined {
+  for (let at = 0; at < args.length; at++) {
+    const arg = args[at] ?? '';
+    if (!arg.startsWith('-')) return arg;
+    if (arg === '-h' || arg === '--help') return undefined;
+    if (!arg.includes('=') && arg !== '--version') at++;
+  }
+  return undefined;
+}
