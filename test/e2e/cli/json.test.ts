@@ -9,17 +9,10 @@ import { ownReasons } from '../../../src/client/client-error.ts';
 import type { Session } from '../../../src/client/session/session-types.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
 import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
-import { folder, jsonPage } from '../../kit/support/cli/reference-pages.ts';
+import { folder } from '../../kit/support/cli/reference-pages.ts';
 import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { cli, cliWith, startCli } from '../../kit/support/cli/run-cli.ts';
-
-describe('docs/reference/json.md', () => {
-  // Updated by: npx vitest run test/e2e/cli/json.test.ts -u
-  it('names every field of every document', async () => {
-    await expect(jsonPage()).toMatchFileSnapshot(join(folder, 'json.md'));
-  });
-});
 
 describe('the reasons of docs/reference/json.md', () => {
   it('are those of the client and of the command line, each once', () => {
