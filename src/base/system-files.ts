@@ -1,6 +1,5 @@
 // The files of this package are in its folder, or inside the single executable.
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Pack, packAsset } from './system-pack.ts';
 
 /** Where the files seem to be in the executable. */
@@ -27,9 +26,4 @@ export function listPackageFolder(folder: string): string[] {
   if (!isInExecutable(folder)) return readdirSync(folder);
   const prefix = `${folder.slice(executableRoot.length)}/`;
   return ownPack().names.flatMap((name) => (name.startsWith(prefix) ? [name.slice(prefix.length)] : []));
-}
-
-/** A path from the root of the package. This file and the bundles in dist/ are both two folders below it. */
-export function packagePath(path: string): string {
-  return join(import.meta.dirname, '../..', path);
 }

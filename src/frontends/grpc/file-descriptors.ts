@@ -1,8 +1,9 @@
 import type protobuf from 'protobufjs';
 import type descriptor from 'protobufjs/ext/descriptor.js';
 import { join, relative } from 'node:path';
+import { packagePath } from '../../base/package-path.ts';
 import { must } from '../../base/assert.ts';
-import { listPackageFolder, readPackageFile, packagePath } from '../../base/system-files.ts';
+import { listPackageFolder, readPackageFile } from '../../base/system-files.ts';
 import { requireOf } from '../../base/system-program.ts';
 
 const protoFolder = packagePath('proto');

@@ -1,5 +1,6 @@
 import { extname, join } from 'node:path';
-import { listPackageFolder, readPackageFile, packagePath } from '../../base/system-files.ts';
+import { packagePath } from '../../base/package-path.ts';
+import { listPackageFolder, readPackageFile } from '../../base/system-files.ts';
 import type { Page, Route } from '../../daemon/http/routes.ts';
 
 /** Made by `npm run build`. */
