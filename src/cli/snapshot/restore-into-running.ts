@@ -64,15 +64,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
         changes,
       });
     }
-    const would = dryRun ? 'would be ' : '';
-    const { added, changed, kept, skipped, unchanged } = counts;
-    output.message(`${added} ${would}added, ${changed} ${would}changed, ${unchanged} unchanged`);
-    if (kept > 0) output.message(`${counted(kept, 'instance')} left to the processes that have registered them`);
-    if (skipped > 0) output.message(`${counted(skipped, 'key')} skipped: see the lines that begin with !`);
-    for (const { instances, namespace, service } of leased) {
-      output.message(`not restored: ${counted(instances, 'leased instance')} of ${namespace}/${service}`);
-    }
-    if (flags.keys === undefined && flags.services === undefined) output.message(neverRestored);
+    printSummary(context, flags, counts, leased);
   };
   const leftOut = await withAnswers(context, async (client) => {
     const restoration = new Restoration({
@@ -106,6 +98,23 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     hint,
     firstRefusal,
   );
+}
+
+function printSummary(
+  { output }: CliContext,
+  flags: Flags,
+  counts: Readonly<Record<Step['outcome'], number>>,
+  leased: readonly LeasedService[],
+): void {
+  const would = flags.dryRun === true ? 'would be ' : '';
+  const { added, changed, kept, skipped, unchanged } = counts;
+  output.message(`${added} ${would}added, ${changed} ${would}changed, ${unchanged} unchanged`);
+  if (kept > 0) output.message(`${counted(kept, 'instance')} left to the processes that have registered them`);
+  if (skipped > 0) output.message(`${counted(skipped, 'key')} skipped: see the lines that begin with !`);
+  for (const { instances, namespace, service } of leased) {
+    output.message(`not restored: ${counted(instances, 'leased instance')} of ${namespace}/${service}`);
+  }
+  if (flags.keys === undefined && flags.services === undefined) output.message(neverRestored);
 }
 
 const signs: Readonly<Record<Change['outcome'], string>> = {

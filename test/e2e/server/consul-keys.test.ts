@@ -275,7 +275,7 @@ describe('the command line with data of Consul clients', () => {
 
   async function succeed(...args: readonly string[]): Promise<string> {
     const { exitCode, stderr, stdout } = await cli('--server', server, ...args);
-    expect(exitCode, stdout + stderr).toBe(0);
+    expect({ exitCode, stderr, stdout }).toEqual({ exitCode: 0, stderr, stdout });
     return stdout;
   }
 

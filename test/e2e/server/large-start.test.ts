@@ -140,7 +140,7 @@ it('the only voter with a compacted log rebuilds a corrupt store from the flat f
   for (const [i, corruptions] of repairable.entries()) {
     await startAfter(...corruptions);
     await expectWhole();
-    expect(logOf('a').split(rebuiltText), cluster.logTail('a', 12)).toHaveLength(i + 2);
+    expect(logOf('a').split(rebuiltText)).toHaveLength(i + 2);
     expect(await stop('a')).not.toBe(path);
   }
 
