@@ -44,6 +44,7 @@ const bundled: ReadonlySet<string> = new Set([
   'node-zookeeper-client',
   'pino',
   'pino-pretty',
+  'preact',
   'prom-client',
   'reflect-metadata',
   'yaml',
