@@ -1,5 +1,6 @@
 // Broken calls: the error of the client library and `rollcall trace` each say what is wrong.
 import { execFile } from 'node:child_process';
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -7,7 +8,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Server } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { ChattyService } from '../../kit/support/gateway/chatty-service.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
@@ -46,11 +47,19 @@ afterAll(async () => {
   await here?.stop();
 });
 
+/** Fails the command's name lookups, which would otherwise depend on the machine's DNS server. */
+const withoutDns = `--import=data:text/javascript,${encodeURIComponent(`import dns from 'node:dns/promises';
+  dns.lookup = () => Promise.reject(Object.assign(new Error('not found'), { code: 'ENOTFOUND' }));`)}`;
+
 function trace(...args: readonly string[]): Promise<{ readonly code: unknown; readonly text: string }> {
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: args[0] === 'trusted' ? caFile : undefined };
+  const node = args[0] === 'named' ? [withoutDns] : [];
   return new Promise((resolve) => {
-    execFile(process.execPath, [launcher, 'trace', ...args, '--server', here.address], { env }, (error, out, err) =>
-      resolve({ code: error?.code ?? 0, text: out + err }),
+    execFile(
+      process.execPath,
+      [...node, launcher, 'trace', ...args, '--server', here.address],
+      { env },
+      (error, out, err) => resolve({ code: error?.code ?? 0, text: out + err }),
     );
   });
 }
@@ -79,6 +88,10 @@ it.each([
 it('name: both say that the host is not known', async () => {
   const address = 'no-such-host.invalid';
   await here.put('named', 80, { endpoints: [{ name: 'main', protocol: 'http', address, port: 80 }] });
+  const notFound = Object.assign(new Error('not found'), { code: 'ENOTFOUND' });
+  vi.spyOn(dns, 'lookup').mockImplementation(
+    (...args) => void setImmediate(args.at(-1) as (error: Error) => void, notFound),
+  );
   const named = `instance i80 of named at ${address}:80: its host name is not known here`;
   await expect(here.client.fetch('named', '/')).rejects.toHaveProperty('cause.message', expect.stringContaining(named));
   expect(await trace('named')).toMatchObject({ text: expect.stringMatching(/^name +\d+ ms +FAILED: its host name/m) });

@@ -101,7 +101,8 @@ describe('a probe', () => {
   });
 
   it('says nothing of a member where its name has no address, or what is given is none', async () => {
-    expect(await prober.probe('no-such-member.invalid:7', 300)).toBe('silent');
+    // The resolver rejects a label of this length without a query.
+    expect(await prober.probe(`${'a'.repeat(64)}.invalid:7`, 300)).toBe('silent');
     for (const odd of ['', 'a', ':1', 'a:', 'a:0', 'a:65536', 'a:1:2', '[::1]', 'a:-1']) {
       expect(await prober.probe(odd, patientMs)).toBe('silent');
     }
