@@ -19,7 +19,7 @@ afterEach(async () => {
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 80 }];
 
 describe('SIGTERM', () => {
-  it('lets the clients of a member go on elsewhere, loses no write, and ends the process in time', async () => {
+  it('lets the clients of a member go on elsewhere, loses no write, and exits with 0', async () => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-sigterm-'));
     cluster = new ProcessCluster({ directory, members: await planMembers(3) });
     cluster.startAll();
