@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { CliError, exitCodes } from './exit-codes.ts';
 
 /**
- * Refuses an argument that is not in UTF-8: Node replaces what it cannot read by U+FFFD.
+ * Rejects arguments that are not valid UTF-8, in which Node has replaced the invalid bytes with U+FFFD.
  *
  * @throws CliError
  */

@@ -55,7 +55,7 @@ const rows = [
 
 export type CommandName = (typeof rows)[number]['name'];
 
-/** In the order of the help. */
+/** All commands, in help order. */
 export const commandTable: readonly CommandRow[] = rows;
 
 export function commandIn(args: readonly string[]): CommandRow | undefined {
@@ -69,7 +69,7 @@ export function bundleFor(args: readonly string[]): Bundle {
   return args.includes(bundle.memberWith) ? 'member' : 'main';
 }
 
-/** The first word that is neither an option nor its value. In front of it, --help asks for the help of the program. */
+/** The first word that is neither an option nor an option value. Undefined if --help precedes it. */
 export function commandWord(args: readonly string[]): string | undefined {
   for (let at = 0; at < args.length; at++) {
     const arg = args[at] ?? '';

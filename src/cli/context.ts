@@ -14,18 +14,18 @@ import { Output } from './output/output.ts';
 import { noAnswerYet } from './output/trouble.ts';
 import { parseDuration, parseServers } from './values.ts';
 
-/** The process around a command. */
+/** A command's interface to its process: streams, environment and signals. */
 export interface CliIo {
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly workingDirectory: string;
   /** How the user starts this program: `rollcall`, or `npx rollcall`. */
   readonly programName: string;
-  /** The file that starts it, absolute; undefined where the sources are run. */
+  /** Absolute path of the launcher; undefined when running from source. */
   readonly launcherPath: string | undefined;
-  /** Opened by the first call: input that is not read here belongs to the commands that are started here. */
+  /** Opened lazily, so that unread input is left for child processes. */
   stdin(): Readable;
-  /** Of this process. Commands that it starts inherit it, with further variables. */
+  /** Child processes inherit these variables, with some additions. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Aborted by Ctrl-C, SIGTERM, SIGHUP, or when standard output is closed. Signals then do nothing else. */
   interrupted(): AbortSignal;
@@ -33,11 +33,11 @@ export interface CliIo {
   readerGone(): AbortSignal;
   /** Why writing to standard output failed; undefined if it works, or if its reader has closed it. */
   outputFailure(): Promise<Error | undefined>;
-  /** Asks on standard error and resolves with the line that is typed; undefined if nobody can answer. */
+  /** Prompts on standard error and resolves with the typed line. Undefined without a terminal. */
   readonly ask: ((question: string) => Promise<string>) | undefined;
   /** Only if standard input and output are a terminal. */
   readonly screen: Screen | undefined;
-  /** Hands every signal of `passedSignals` to the listener, and only there, until the function returned is called. */
+  /** Routes all `passedSignals` exclusively to the listener, until the returned function is called. */
   onSignal(listener: (signal: PassedSignal) => void): () => void;
   /** Replaces the system's time, network and randomness. */
   readonly runtime?: Pick<ClientOptions, 'clock' | 'connect' | 'random'> | undefined;
@@ -51,15 +51,15 @@ export function clockOf({ io }: CliContext): Clock {
 export interface Screen {
   /** Its size now, in characters. */
   size(): { readonly columns: number; readonly rows: number };
-  /** Takes the keyboard: each key goes to the listener, Ctrl-C too, until the function returned is called. */
+  /** Enters raw mode and sends each key, including Ctrl-C, to the listener until the returned function is called. */
   onKey(listener: (key: string) => void): () => void;
 }
 
-/** Signals that a command started here gets too. */
+/** Signals that are forwarded to child processes. */
 export const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 export type PassedSignal = (typeof passedSignals)[number];
 
-/** Without an answer for this long, a command prints the reason, and again after `tellAgainMs`. */
+/** Without a response for this long, a command prints the reason, and again after `tellAgainMs`. */
 export const silentMs = 1_500;
 const tellAgainMs = 10_000;
 
@@ -74,18 +74,18 @@ interface GlobalOptions {
   readonly tokenFile?: string;
 }
 
-/** What a command works with: the global options and its output. */
+/** The global options and output of a command. */
 export interface CliContext {
   readonly io: CliIo;
   readonly output: Output;
   readonly servers: readonly string[];
-  /** The user named them. */
+  /** The user specified the servers. */
   readonly serversGiven: boolean;
   readonly timeoutMs: number;
   /** The user set the timeout. */
   readonly timeoutGiven: boolean;
   readonly namespace: string;
-  /** The user named it. */
+  /** The user specified the namespace. */
   readonly namespaceGiven: boolean;
   /** Undefined: from the environment. */
   readonly tls: ClientTls | undefined;
@@ -108,7 +108,7 @@ export function addGlobalOptions(program: Command): void {
         .default('table'),
     )
     .addOption(
-      new Option('--timeout <duration>', 'time limit for a call, including retries')
+      new Option('--timeout <duration>', 'timeout for a call, including retries')
         .env('ROLLCALL_TIMEOUT')
         .argParser(parseDuration)
         .default(10_000, '10s'),
@@ -129,7 +129,7 @@ export function contextOf(command: Command, io: CliIo): CliContext {
   const isServerGiven = command.getOptionValueSourceWithGlobals('server') !== 'default';
   // The client reads the variable itself, and names it in its errors.
   const isTokenInVariable = command.getOptionValueSourceWithGlobals('tokenFile') === 'env';
-  // A token goes nowhere but to the cluster that it was kept for.
+  // A stored token is sent only to the cluster that it was stored for.
   const login =
     isServerGiven || (io.environment['ROLLCALL_TOKEN'] ?? '') !== '' ? undefined : readLogin(io.environment);
   return {
@@ -146,7 +146,7 @@ export function contextOf(command: Command, io: CliIo): CliContext {
   };
 }
 
-/** For a command that this program starts: it may use the cluster too. */
+/** Environment variables that let a child process use the same cluster. */
 export function environmentFor({ namespace, servers, tls, tokenFile }: CliContext): Readonly<Record<string, string>> {
   const { ca, certificate, key } = tls ?? {};
   return {
@@ -163,24 +163,24 @@ export function streamsOf({ stdout, stderr, programName }: CliIo): Omit<OutputOp
   return { stdout, stderr, programName };
 }
 
-interface Manner {
-  /** For long-running commands: waits for silent members, and spreads over those named. */
+interface RetryOptions {
+  /** For long-running commands: waits for unreachable members, and spreads load across the servers. */
   readonly patient?: boolean;
   readonly onRetry?: (error: ClientError, elapsedMs: number) => void;
 }
 
-/** Runs `use` with a client, and closes it whatever happens. Says nothing by itself. */
+/** Runs `use` with a client, and always closes it. Prints nothing. */
 export async function withClient<R>(
   context: CliContext,
   use: (client: RollcallClient) => Promise<R>,
-  { patient = false, onRetry }: Manner = {},
+  { patient = false, onRetry }: RetryOptions = {},
 ): Promise<R> {
   const client = new RollcallClient({
     servers: context.servers,
     tls: context.tls,
     tokenFile: context.tokenFile,
     callTimeoutMs: Math.min(context.timeoutMs, 600_000),
-    // In the order that the user gave, and failing at once if nothing listens.
+    // Short commands try the servers in the given order, and fail fast if none is listening.
     spread: patient,
     failFast: !patient,
     onRetry,
@@ -193,7 +193,7 @@ export async function withClient<R>(
   }
 }
 
-/** The same for a command that waits for answers: if one takes long, it prints the reason for people. */
+/** Like `withClient`, but prints why a slow request is being retried, unless the output is JSON. */
 export function withAnswers<R>(context: CliContext, use: (client: RollcallClient) => Promise<R>): Promise<R> {
   const { output } = context;
   if (output.format === 'json') return withClient(context, use);

@@ -10,7 +10,7 @@ interface Parts {
 
 const usualPorts: Readonly<Record<string, number>> = { http: 80, https: 443, postgres: 5_432, redis: 6_379 };
 
-/** What is wrong with a text that is not an endpoint, and the text that was probably meant. */
+/** Explains why an endpoint is invalid, and suggests a correction. */
 export function endpointMistake(text: string): string {
   const trimmed = text.replace(/\s+/g, '');
   if (trimmed === '') return 'it is empty; write name=protocol://host:port, e.g. main=grpc://10.0.0.7:80';
@@ -31,7 +31,7 @@ export function endpointMistake(text: string): string {
   return mistakes.length === 0 ? `${host} is not a valid host` : `${mistakes.join(', and ')}; write ${written}`;
 }
 
-/** Programs listen at a wildcard, and callers need the address of the machine. */
+/** Servers listen on wildcard addresses, but callers need a concrete one. */
 function reachable(host: string, mistakes: string[]): string {
   if (host !== '0.0.0.0' && host !== '[::]') return host;
   mistakes.push(`nobody can connect to ${host}`);
@@ -51,7 +51,7 @@ function partsOf(text: string, mistakes: string[]): Parts {
   const bare = place.replace(/^\[/, '');
   if (isIPv6(bare)) {
     mistakes.push('an IPv6 address needs brackets, and a port after them');
-    // `::1:7400` is an address as a whole, and was meant as one with a port.
+    // `::1:7400` is a valid IPv6 address, but was probably meant as host and port.
     const [, host = '', port = ''] = /^(.+):(\d{1,5})$/.exec(bare) ?? [];
     return isIPv6(host) ? { name, protocol, host: `[${host}]`, port } : { name, protocol, host: `[${bare}]`, port: '' };
   }

@@ -13,7 +13,7 @@ export const exitCodes = {
   timeout: 7,
 } as const;
 
-/** Reasons of the command line itself; docs/reference/json.md names each. */
+/** Error reasons specific to the CLI; docs/reference/json.md lists them. */
 export const commandReasons = [
   'USAGE',
   'UNKNOWN_SERVICE',
@@ -36,7 +36,7 @@ export interface ErrorFacts {
   readonly reason?: CommandReason;
   /** Name of a gRPC status code. Default: the one for the exit code. */
   readonly code?: ClientCode;
-  /** Field, option or argument that is to blame. */
+  /** The offending field, option or argument. */
   readonly field?: string | undefined;
   readonly mayHaveApplied?: boolean;
   readonly retryAfterMs?: number | undefined;
@@ -45,7 +45,7 @@ export interface ErrorFacts {
 /** A failure of a command: what happened, and what to try next. */
 export class CliError extends Error {
   override readonly name = 'CliError';
-  /** One of `exitCodes`, or that of a command that was started here. */
+  /** One of `exitCodes`, or the exit code of a child process. */
   readonly exitCode: number;
   readonly hint: string;
   readonly reason: CommandReason;
@@ -75,7 +75,7 @@ const usualCodes: ReadonlyMap<number, ClientCode> = new Map([
 ]);
 
 /**
- * The same for an error of the client.
+ * Converts a ClientError to a CliError.
  *
  * @param takesStale The command is a read that could be given --stale, and was not.
  */
@@ -125,7 +125,7 @@ function exitCodeOf(code: ClientCode, reason: ClientReason): number {
   }
 }
 
-/** The options whose value a field holds, if its name does not say so. */
+/** Maps request fields to their options, where the names differ. */
 const optionOf: ReadonlyMap<string, string> = new Map([
   ['namespace', '--namespace or ROLLCALL_NAMESPACE'],
   ['tls.ca', '--ca or ROLLCALL_CA'],
@@ -144,7 +144,7 @@ const lookHint = `check whether it was applied: \`rollcall discover SERVICE\`, \
 
 function hintOf(error: ClientError, takesStale: boolean): string {
   if (error.mayHaveApplied) return lookHint;
-  // This is another port of a member, and the message names the right one.
+  // The address is not the member's client port, and the message names the correct one.
   if (/clients connect to|`listen\.client`/.test(error.message)) return 'correct --server or ROLLCALL_SERVER';
   return hintByReason(error, takesStale);
 }
@@ -162,9 +162,9 @@ function hintByReason(error: ClientError, takesStale: boolean): string {
     case 'BROKEN':
       return lookHint;
     case 'REMOTE_UNAVAILABLE':
-      return 'see how this cluster gets on with the other: `rollcall remote list`';
+      return 'check the status of the remote cluster: `rollcall remote list`';
     case 'MEMBER_BEHIND':
-      return `try again, or name another member with --server; see how far each is: \`${status}\``;
+      return `try again, or name another member with --server; check their lag: \`${status}\``;
     case 'OVERLOADED':
     case 'TOO_MANY':
       return 'try again in a moment';
@@ -193,7 +193,7 @@ function hintByReason(error: ClientError, takesStale: boolean): string {
     case 'QUORUM_AT_RISK':
       return `restart the silent members (\`${status}\`) or first add others; --force removes or replaces anyway`;
     case 'TRANSFER_FAILED':
-      return `see how far the other members are: \`${status}\``;
+      return `check the lag of the other members: \`${status}\``;
     case 'INVALID_FIELD':
     case 'MALFORMED_MESSAGE':
     case 'REQUEST_ID_REUSED':
@@ -220,6 +220,6 @@ function hintByReason(error: ClientError, takesStale: boolean): string {
 }
 
 function credentialHint({ message }: ClientError): string {
-  if (/\bexpired\b/.test(message)) return 'get a new token or certificate, and name its file if it is another';
+  if (/\bexpired\b/.test(message)) return 'get a new token or certificate, and name its file if the path changes';
   return 'name your files with --ca, --certificate and --key, or --token-file';
 }

@@ -1,17 +1,17 @@
 import { CliError, exitCodes } from './exit-codes.ts';
 
-/** What the user can correct. */
+/** File errors that the user can fix. */
 const reasons: ReadonlyMap<string, string> = new Map([
   ['EACCES', 'permission denied'],
   ['EPERM', 'the system does not permit it'],
   ['EROFS', 'the disk is read-only'],
   ['ENOSPC', 'the disk is full'],
-  ['EDQUOT', 'your share of the disk is full'],
+  ['EDQUOT', 'your disk quota is exceeded'],
   ['ENOTDIR', 'a part of the path is a file'],
   ['EEXIST', 'a file has this name'],
 ]);
 
-/** Undefined for any error but that of a file or directory which this user cannot write, or read. */
+/** Converts a file access error that the user can fix. Returns undefined for any other error. */
 export function fileErrorOf(error: unknown): CliError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code = '', path, syscall } = error as NodeJS.ErrnoException;

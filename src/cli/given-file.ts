@@ -23,7 +23,7 @@ export async function bytesOf(
   }
 }
 
-/** For an error of Node about a file that the user named. */
+/** Converts a Node error from reading a user-specified file. */
 export function unreadFile(file: string, error: unknown): CliError {
   return new CliError(exitCodes.usage, `${file} ${whyUnread(error)}`, 'name a file that can be read', {
     field: 'file',

@@ -9,12 +9,12 @@ const nodeMinorMin = 19;
 // them for seconds (measured: 5.6 s), long enough to lose leadership.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
 
-// Node opens its debugger at this signal, to everybody on this machine. `run` and `watch` pass it on.
+// By default, SIGUSR1 opens Node's debugger to every local user. `run` and `watch` forward the signal.
 process.on('SIGUSR1', () => undefined);
 
 /**
- * The first process of a container gets no signal that it has no handler for. A stop that came while the program loads
- * would be lost, and the container killed when its time is over. What handles signals later takes this one's place.
+ * PID 1 of a container receives only signals that it handles. A stop signal during loading would be lost, and the
+ * container killed after its grace period. Handlers that are installed later take precedence.
  */
 function endWhileLoading(): void {
   const exitCodes = { SIGINT: 130, SIGTERM: 143 } as const;

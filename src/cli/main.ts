@@ -10,7 +10,7 @@ import { watchReader } from './output/output-reader.ts';
 import { runCli } from './program.ts';
 import { askOnTerminal, screenOf } from './output/terminal.ts';
 
-/** Aborted when standard output accepts no more, as before `| head` or on a full disk. */
+/** Aborted when standard output is no longer writable, as with `| head` or a full disk. */
 const outputOver = new AbortController();
 let failure: Error | undefined;
 const signalled = new AbortController();
@@ -70,7 +70,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') failure ??= error;
   outputOver.abort();
 });
-// Nobody is left to read about it.
+// There is nowhere left to report this error.
 process.stderr.on('error', () => {});
 
 async function run(): Promise<void> {

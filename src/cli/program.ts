@@ -32,7 +32,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   let takesStale = false;
   const { own, command } = split(args);
   const namespace = givenOption(own, '--namespace');
-  // A command that the advice names would otherwise change the key or the service of another namespace.
+  // Suggested commands must include the namespace, or they would change a key or service in a different one.
   const programName = `${started.programName}${namespace === undefined ? '' : ` --namespace ${shownWord(namespace)}`}`;
   const io = { ...started, programName };
   const format = wantedFormat(own, io);
@@ -72,7 +72,7 @@ function asParsed({ commands }: Command, args: readonly string[]): readonly stri
   return commands.some((each) => each.name() === words[0]) ? [...words, '--help'] : words;
 }
 
-/** An incomplete file must not look complete. A reader that has closed its end is no failure. */
+/** Fails if output was lost, so that a truncated file does not look complete. A closed pipe is not a failure. */
 async function checkWritten(io: CliIo): Promise<void> {
   const error = await io.outputFailure();
   if (error === undefined) return;
@@ -92,9 +92,9 @@ export interface ProgramOptions {
   readonly args?: readonly string[];
   /** The command after `--`; undefined if there is no `--`. */
   readonly command: readonly string[] | undefined;
-  /** Print no help after a mistake. */
+  /** Suppress the help text after a usage error. */
   readonly quietErrors: boolean;
-  /** Called by commands that may end with another code than 0, though nothing has failed. */
+  /** Sets the exit code of a command that does not throw. */
   readonly done: (exitCode: number) => void;
 }
 
@@ -133,7 +133,7 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
   return program;
 }
 
-/** The help of a command only names the global options: their descriptions would bury its own. */
+/** Subcommand help lists global options by name only: their descriptions would bury the subcommand's own. */
 function globalOptionNames({ options }: Command, helper: Help): string {
   const names = options.map(({ long }) => long).filter((name) => name !== versionFlag);
   const lines = helper.boxWrap(names.join(', '), helpColumns - 2).replaceAll(/^/gm, '  ');
@@ -158,7 +158,7 @@ function isVersionOfCommand(program: Command, args: readonly string[]): boolean 
   return args.slice(0, Math.max(0, at)).some((arg) => program.commands.some((each) => each.name() === arg));
 }
 
-/** The output format, also if the options cannot be parsed. */
+/** The output format, even if the options cannot be parsed. */
 function wantedFormat(args: readonly string[], { environment }: CliIo): OutputFormat {
   return (givenOption(args, '--output') ?? environment['ROLLCALL_OUTPUT']) === 'json' ? 'json' : 'table';
 }
@@ -172,7 +172,7 @@ function givenOption(args: readonly string[], name: string): string | undefined 
   return given.at(-1);
 }
 
-/** How commands that start another one are written. */
+/** Usage examples of the commands that run a child process. */
 const dashedExamples: ReadonlyMap<string, string> = new Map([
   ['run', 'rollcall run web --endpoint main=http://127.0.0.1:80 -- node server.js'],
   ['watch', 'rollcall watch web -- ./reload.sh'],
@@ -189,10 +189,10 @@ function dashedExample(args: readonly string[], error: unknown): string | undefi
   return isMeant ? dashedExamples.get(name) : undefined;
 }
 
-/** What the advice depends on, besides the error. */
+/** Context that affects the error hint. */
 interface Circumstances {
   readonly format: OutputFormat;
-  /** The command is a read with --stale. */
+  /** The command supports --stale, and it was not given. */
   readonly takesStale: boolean;
   /** The example to show if `--` is missing. */
   readonly dashed: string | undefined;

@@ -7,14 +7,14 @@ import { ClientError } from '../client/client-error.ts';
 import type { Endpoint } from '../client/types.ts';
 import { endpointMistake } from './endpoint-mistake.ts';
 
-// Values of options. Each function throws commander's InvalidArgumentError, which names the option.
+// Option parsers. Each function throws commander's InvalidArgumentError, which names the option.
 
 /** `500ms`, `10s`, `1.5m`, `1h30m`, `7d`: milliseconds. */
 export function parseDuration(text: string): number {
   return durationWithin(timerMsMax, text);
 }
 
-/** The same for a time that no timer waits for. */
+/** Like `parseDuration`, but not limited to the maximum timer delay. */
 export function parseLongDuration(text: string): number {
   return durationWithin(Number.MAX_SAFE_INTEGER, text);
 }
@@ -33,7 +33,7 @@ export function durationOption(flags: string, description: string, defaultMs?: n
   return defaultMs === undefined ? option : option.default(defaultMs, formatDuration(defaultMs));
 }
 
-/** Milliseconds as a person writes them. */
+/** Formats milliseconds as `500ms` or `1h30m`. */
 export function formatDuration(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)}ms`;
   const units: readonly (readonly [string, number])[] = [
@@ -57,7 +57,7 @@ export function checkTtl(ttlMs: number, msMin: number, msMax: number): void {
   throw ClientError.invalidField('ttl', `is ${given}, must be ${min} to ${max}`);
 }
 
-/** Bytes as a person reads them: `12.3 GiB`. */
+/** Formats a size as `12.3 GiB`. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 'B';
@@ -69,7 +69,7 @@ export function formatBytes(bytes: number): string {
   return `${unit === 'B' || value >= 100 ? Math.floor(value) : value.toFixed(1)} ${unit}`;
 }
 
-/** A whole number of [min, 2^53). */
+/** Parses an integer in [min, 2^53). */
 export function parseInteger(text: string, min = 0): number {
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isSafeInteger(value) && value >= min) return value;
@@ -91,7 +91,7 @@ export function parseEndpoint(text: string): Endpoint {
   const [, name = '', protocol = '', bracketed, plain = '', portText = ''] = match ?? [];
   const port = Number(portText);
   const isHost = bracketed === undefined ? plain !== '' : isIPv6(bracketed);
-  // Members refuse a wildcard too, but `run` has started its command by then.
+  // Members reject a wildcard too, but `run` has started its command by then.
   const isWildcard = plain === '0.0.0.0' || bracketed === '::';
   if (match === null || !isHost || isWildcard || port < 1 || port > 65_535) {
     throw new InvalidArgumentError(`"${text}" is not a valid endpoint: ${endpointMistake(text)}.`);
@@ -99,7 +99,7 @@ export function parseEndpoint(text: string): Endpoint {
   return { name, protocol, address: bracketed ?? plain, port };
 }
 
-/** Without a port if the service has registered none. */
+/** Omits the port if the service registered none. */
 export function formatEndpoint({ name, protocol, address, port }: Endpoint): string {
   return `${name}=${protocol}://${isIPv6(address) ? `[${address}]` : address}${port === 0 ? '' : `:${port}`}`;
 }
@@ -111,12 +111,12 @@ export function parsePair(text: string): readonly [string, string] {
   return [text.slice(0, at), text.slice(at + 1)];
 }
 
-/** For an option that may be given several times. */
+/** Wraps the parser of a repeatable option. */
 export function collecting<T>(parse: (text: string) => T): (text: string, before: readonly T[] | undefined) => T[] {
   return (text, before) => [...(before ?? []), parse(text)];
 }
 
-/** For an option that names what a command changes. Of two values, the last one would silently win. */
+/** Rejects a second value for an option that selects what to change. Otherwise the last would silently win. */
 export function single(text: string, before: string | undefined): string {
   if (before === undefined || before === text) return text;
   throw new InvalidArgumentError(`"${before}" is given as well; run the command once for each.`);

@@ -2,9 +2,9 @@ import { formatAge } from '../base/text/duration.ts';
 import type { Drain, DrainSelector, Instance } from '../client/types.ts';
 import { shownWord } from './shell-word.ts';
 
-// For people: whether an instance can be called, and why.
+// Describes whether an instance is callable, and why.
 
-/** What keeps an instance out besides its own status. */
+/** The conditions that exclude an instance, apart from its own status. */
 function hindrances({ condition }: Instance): string[] {
   return [
     ...(condition?.drain === undefined ? [] : ['drained']),
@@ -12,7 +12,7 @@ function hindrances({ condition }: Instance): string[] {
   ];
 }
 
-/** `up`, `drained`, `failing`, or `down` as the instance says itself; several separated by commas. */
+/** `up`, `drained`, `failing`, or a self-reported status such as `down`. Several are joined with commas. */
 export function stateText(instance: Instance): string {
   const hindered = hindrances(instance);
   const { status } = instance;
@@ -33,7 +33,7 @@ export function coveredText(service: string, selector: DrainSelector): string {
   return 'zone' in selector ? `zone ${selector.zone} of ${service}` : `all of ${service}`;
 }
 
-/** The same as an option of `rollcall drain`, as a shell reads it. */
+/** Formats a selector as a shell-quoted option of `rollcall drain`. */
 export function selectorOption(selector: DrainSelector): string {
   const [[name, value] = ['', '']] = Object.entries(selector);
   if (value === true) return `--${name}`;

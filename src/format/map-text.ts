@@ -1,8 +1,8 @@
 import type { MapArrow } from '../client/traffic/map-types.ts';
 
-// The web UI uses these words too.
+// Service map formatting, shared by the CLI and the web UI.
 
-/** Without the namespace `default`. */
+/** Strips the `default` namespace. */
 export function shortName(name: string): string {
   return name.replace(/^default\//, '');
 }
@@ -11,12 +11,12 @@ export function callerText({ caller, identity }: MapArrow): string {
   return shortName(caller) || identity;
 }
 
-/** Three digits, and no exponent. */
+/** Three significant digits, without an exponent. */
 function rounded(value: number): string {
   return `${Number(value.toPrecision(3))}`;
 }
 
-/** Each is '' if nothing is known of it. */
+/** Formats the call statistics of an edge. Unknown values are ''. */
 export function figuresOf(arrow: MapArrow): { rate: string; errors: string; mean: string; slowest: string } {
   const { callsPerMinute: calls, errorsPerMinute, meanUs, reporting, slowestUs } = arrow;
   const ms = (us: number): string => (calls === 0 ? '' : `${rounded(us / 1_000)} ms`);

@@ -1,11 +1,11 @@
 import type { FallbackReport, RemoteReport } from '../client/traffic/remote-types.ts';
 
-// For people, in a terminal and on the page: other clusters, and where a fallback sends calls.
+// Formats remote clusters and fallbacks for the CLI and the web UI.
 
-/** How long before it expires a token or an authority should be renewed. */
+/** How long before its expiry a token or CA should be renewed. */
 const renewWithinMs = 14 * 86_400_000;
 
-/** What is wrong with a remote, or soon will be. */
+/** The current problem of a remote, and any upcoming expiries. */
 export function remoteTroubles({ caExpiresMs, problem, tokenExpiresMs }: RemoteReport, nowMs: number): string[] {
   const ends = Object.entries({ token: tokenExpiresMs, authority: caExpiresMs })
     .filter(([, ms]) => ms > 0 && ms - nowMs < renewWithinMs)
@@ -15,7 +15,7 @@ export function remoteTroubles({ caExpiresMs, problem, tokenExpiresMs }: RemoteR
   return [...(problem === '' ? [] : [problem]), ...ends];
 }
 
-/** A first line that says why, then one for each other cluster. */
+/** A summary line, then one line per remote cluster. */
 export function fallbackLines({ atLeast, callable, places }: FallbackReport): string[] {
   const isReturning = callable >= atLeast && places.some(({ percent }) => percent > 0);
   const returning = isReturning ? '; the calls are coming back step by step' : '';

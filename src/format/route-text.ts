@@ -2,14 +2,14 @@ import { callableSet, type Choosable, isCallable } from '../base/instances/choos
 import { formatAge } from '../base/text/duration.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 
-// For people, in a terminal and on the page: what a route orders, and what comes of it.
+// Formats routes and the resulting traffic split for the CLI and the web UI.
 
-/** What one version gets. */
+/** The traffic that one version receives. */
 export interface VersionCalls {
   readonly version: string;
   /** Null: the route does not name it. */
   readonly percent: number | null;
-  /** Of all calls, now. */
+  /** Its current fraction of all calls. */
   readonly share: number;
   readonly callable: number;
   readonly registered: number;

@@ -1,9 +1,9 @@
-/** A text as one word of sh. */
+/** Quotes a string as one sh argument. */
 export function shellWord(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
-/** The same in advice for people: without quotes where the shell needs none. */
+/** Like `shellWord`, but quotes only if necessary. For suggested commands. */
 export function shownWord(text: string): string {
   return /^(?!=)[\w./:@%+=,-]+$/.test(text) ? text : shellWord(text);
 }

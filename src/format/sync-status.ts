@@ -1,7 +1,7 @@
-// What a sync tells the cluster about itself. The command line and the web UI read it.
+// The status that a sync publishes in the cluster. The CLI and the web UI read it.
 import { formatAge } from '../base/text/duration.ts';
 
-/** Has a key with the status of each sync, and a lock that its active process holds. */
+/** This namespace holds a status key for each sync, and the lock of its active process. */
 export const syncNamespace = 'rollcall-sync';
 
 /** Into Rollcall, or out of it. */
@@ -17,7 +17,7 @@ export interface LeftOut {
   readonly reason: string;
 }
 
-/** Copies whose originals are missing, and that stay for now. */
+/** Copies whose originals are missing, and whose removal is delayed. */
 export interface Waiting {
   readonly reason: HoldReason;
   readonly copies: number;
@@ -29,15 +29,15 @@ export interface DirectionStatus {
   readonly direction: Direction;
   readonly copies: number;
   readonly services: number;
-  /** The first ones. */
+  /** May be truncated. */
   readonly serviceNames: readonly string[];
-  /** When source and target were last known to be in step, Unix milliseconds; 0: never. */
+  /** When source and target were last known to be in sync, Unix milliseconds; 0: never. */
   readonly currentMs: number;
   /** Why nothing is copied now; '': all is well. */
   readonly problem: string;
   readonly waiting: readonly Waiting[];
   readonly leftOut: number;
-  /** The first ones. */
+  /** May be truncated. */
   readonly leftOutInstances: readonly LeftOut[];
 }
 
@@ -45,7 +45,7 @@ export interface SyncStatus {
   readonly name: string;
   readonly kind: string;
   readonly url: string;
-  /** Of the services in Rollcall. */
+  /** The Rollcall namespace of the services. */
   readonly namespace: string;
   readonly directions: readonly DirectionStatus[];
 }
@@ -57,7 +57,7 @@ const countOf = (value: unknown): number => (Number.isSafeInteger(value) ? Math.
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 const fieldsOf = (value: unknown): Fields => (typeof value === 'object' && value !== null ? (value as Fields) : {});
 
-/** Reads the value of a key. Others may have written it, and newer versions. Undefined: it is no status. */
+/** Parses a status leniently, since other clients or newer versions may have written it. Undefined if invalid. */
 export function statusIn(name: string, text: string): SyncStatus | undefined {
   let fields: Fields;
   try {

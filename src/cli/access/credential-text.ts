@@ -11,10 +11,10 @@ export function momentOf(unixMs: number): string {
 }
 
 const enforcementTexts: Readonly<Record<Enforcement, string>> = {
-  off: 'Rights are not enforced: everybody may do everything.',
-  trial: 'Rights are on trial: everybody may do everything, and members log what they would refuse.',
-  on: 'Rights are enforced.',
-  unrecognised: 'The cluster says about rights what this version does not know.',
+  off: 'Permissions are not enforced: every request is allowed.',
+  trial: 'Permissions are in trial mode: every request is allowed, and members log those they would reject.',
+  on: 'Permissions are enforced.',
+  unrecognised: 'The cluster reports an enforcement mode that this version does not know.',
 };
 
 export function enforcementText(enforcement: Enforcement): string {

@@ -18,9 +18,9 @@ Examples:
 export function addLoginCommands(program: Command, io: CliIo): void {
   program
     .command('login')
-    .summary('keep a token, and use this cluster from now on')
+    .summary('store a token, and use this cluster from now on')
     .description(
-      'Asks for a token, or reads it from standard input, and keeps it in ~/.config/rollcall, where only you can ' +
+      'Asks for a token, or reads it from standard input, and stores it in ~/.config/rollcall, where only you can ' +
         'read it. Commands without --server then use this cluster, with this token.',
     )
     .addHelpText('after', loginExamples)
@@ -50,8 +50,8 @@ export function addLoginCommands(program: Command, io: CliIo): void {
     });
   program
     .command('logout')
-    .summary('forget the token of `login`')
-    .description('Removes what `login` has kept. The token stays valid until an administrator revokes it.')
+    .summary('remove the stored login')
+    .description('Removes the stored login. The token stays valid until an administrator revokes it.')
     .addHelpText('after', '\nExamples:\n  rollcall logout')
     .action((_flags: object, command: Command) => {
       const { output } = contextOf(command, io);
@@ -69,7 +69,7 @@ async function givenToken({ io, tokenFile }: CliContext): Promise<string> {
   const token = (text ?? '').trim();
   if (/^[!-~]+$/.test(token)) return token;
   const hint = 'type or paste the token alone, or give a file: `rollcall login < FILE`';
-  throw new CliError(exitCodes.usage, token === '' ? 'no token was given' : 'this is no token', hint);
+  throw new CliError(exitCodes.usage, token === '' ? 'no token was given' : 'the input is not a valid token', hint);
 }
 
 function absolute(tls: ClientTls, workingDirectory: string): ClientTls {

@@ -24,20 +24,20 @@ interface SetFlags {
 export function addRoleCommand(program: Command, io: CliIo): void {
   const role = program
     .command('role')
-    .summary('show and change who may do what')
+    .summary('manage roles and permissions')
     .description('Shows and changes roles, and whether they are enforced. For administrators.')
     .addHelpText('after', examples);
   role
     .command('list')
     .summary('list all roles')
-    .description('Lists all roles, and says whether rights are enforced.')
+    .description('Lists all roles, and shows whether permissions are enforced.')
     .addHelpText('after', '\nExamples:\n  rollcall role list')
     .action(async (_flags: object, command: Command) => showRoles(contextOf(command, io)));
   addSet(role, io);
   role
     .command('delete <name>')
     .summary('delete a role')
-    .description('Deletes a role: whoever has it loses its rights. Exits with 3 if there is no such role.')
+    .description('Deletes a role: its identities lose its permissions. Exits with 3 if there is no such role.')
     .addHelpText('after', '\nExamples:\n  rollcall role delete web')
     .action(async (name: string, _flags: object, command: Command) => {
       const context = contextOf(command, io);
@@ -47,17 +47,17 @@ export function addRoleCommand(program: Command, io: CliIo): void {
     });
   role
     .command('enforce <mode>')
-    .summary('choose whether rights are enforced: off, trial or on')
+    .summary('set permission enforcement: off, trial or on')
     .description(
-      'Chooses whether rights are enforced. Begin with trial: everybody may still do everything, and the log of each ' +
-        'member names what it would refuse.',
+      'Sets whether permissions are enforced. Start with trial: every request is still allowed, and each ' +
+        'member logs the requests that it would reject.',
     )
     .addHelpText('after', '\nExamples:\n  rollcall role enforce trial\n  rollcall role enforce on')
     .action(async (text: string, _flags: object, command: Command) => {
       const context = contextOf(command, io);
       const mode = enforcements.find((each) => each === text);
       if (mode === undefined) {
-        throw new CliError(exitCodes.usage, `${text} is no mode`, `write ${enforcements.join(', ')}`, {
+        throw new CliError(exitCodes.usage, `${text} is not a valid mode`, `write ${enforcements.join(', ')}`, {
           field: 'mode',
         });
       }
@@ -72,7 +72,7 @@ function addSet(role: Command, io: CliIo): void {
     .summary('create or replace a role')
     .description(
       'Creates a role, or replaces all of it. VERB is read, register, configure, operate or admin, or several ' +
-        'separated by commas. SERVICE is a name, NAMESPACE/NAME, or the beginning of names and "*". Keys and locks ' +
+        'separated by commas. SERVICE is a name, NAMESPACE/NAME, or a prefix followed by "*". Keys and locks ' +
         'are key:NAMESPACE/KEY and lock:NAMESPACE/LOCK.',
     )
     .option('--allow <verb=service>', 'what the role allows; may be repeated', collecting(parseRule))
@@ -94,14 +94,14 @@ Examples:
       const context = contextOf(command, io);
       const value: Role = { name, rules: flags.allow ?? [], identities: flags.for ?? [] };
       const changed = await withAnswers(context, (client) => client.access.putRole(value));
-      context.output.message(changed ? `role ${name} is set` : `role ${name} was the same already`);
+      context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
       for (const { key, lock } of value.rules) noteNamespace(key ?? lock, context);
-      if (value.rules.length === 0) context.output.message('warning: it allows nothing; name rights with --allow');
+      if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
       if (value.identities.length === 0) context.output.message('warning: nobody has it; name identities with --for');
     });
 }
 
-/** `key:web/*` looks like the keys of `web/`. */
+/** Warns about `key:web/*`, which looks like the key prefix `web/` but means the namespace `web`. */
 function noteNamespace(name: string | undefined, { namespace, output }: CliContext): void {
   const [, given] = /^([^/*]+)\//.exec(name ?? '') ?? [];
   if (given === undefined || given === namespace) return;
@@ -138,7 +138,7 @@ export function parseRecords(text: string): Omit<Rule, 'verbs'> {
 
 export function parseVerb(text: string): Verb {
   const verb = verbs.find((each) => each === text);
-  if (verb === undefined) throw new InvalidArgumentError(`"${text}" is no right; write one of ${verbs.join(', ')}.`);
+  if (verb === undefined) throw new InvalidArgumentError(`"${text}" is not a verb; use one of ${verbs.join(', ')}.`);
   return verb;
 }
 

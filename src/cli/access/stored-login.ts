@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import type { ClientTls } from '../../client/connection/client-tls.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
-/** Where a user has logged in. */
+/** The cluster and credentials that `rollcall login` saved. */
 export interface StoredLogin {
   readonly servers: readonly string[];
-  /** Paths; absent: as the environment says it. */
+  /** File paths; absent: taken from the environment. */
   readonly tls?: ClientTls;
   readonly tokenFile: string;
 }
@@ -23,7 +23,7 @@ function folderOf({ XDG_CONFIG_HOME: configured = '', HOME }: Environment): stri
   }
 }
 
-/** Undefined without one, or if it cannot be read: the user is then asked for the same as ever. */
+/** Returns undefined if there is no login or it is unreadable: the user then counts as logged out. */
 export function readLogin(environment: Environment): StoredLogin | undefined {
   try {
     const login = JSON.parse(readFileSync(join(folderOf(environment), 'login.json'), 'utf8')) as StoredLogin;
@@ -50,7 +50,7 @@ export function storeLogin(environment: Environment, token: string, login: Omit<
   return folder;
 }
 
-/** False if there was none. */
+/** Returns false if there was no login. */
 export function forgetLogin(environment: Environment): boolean {
   const folder = folderOf(environment);
   const existed = readLogin(environment) !== undefined;

@@ -19,7 +19,7 @@ Examples:
   rollcall token list
   rollcall token revoke ci`;
 
-/** Enough to see that it is no token. */
+/** A larger file cannot be a token. */
 const tokenFileBytesMax = 16 * 1_024;
 const createExamples = `
 Examples:
@@ -39,7 +39,7 @@ export function addTokenCommand(program: Command, io: CliIo): void {
   token
     .command('list')
     .summary('list all tokens')
-    .description('Lists all tokens that were not revoked. Nobody can show their text again.')
+    .description('Lists all tokens that were not revoked. Their secrets cannot be shown again.')
     .addHelpText('after', '\nExamples:\n  rollcall token list')
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
@@ -59,17 +59,17 @@ export function addTokenCommand(program: Command, io: CliIo): void {
 function addRevocation(token: Command, io: CliIo): void {
   token
     .command('revoke [name]')
-    .summary('make the tokens of a name invalid')
+    .summary('revoke all tokens with a name')
     .description(
-      'Makes all tokens of a name invalid, or one token, and ends their streams within seconds. Exits with 3 if ' +
+      'Revokes all tokens with a name, or one token, and ends their streams within seconds. Exits with 3 if ' +
         'there is no such token.',
     )
-    .option('--id <id>', 'revoke this token alone, as `token list` shows it')
+    .option('--id <id>', 'revoke only the token with this id (see `token list`)')
     .addHelpText('after', '\nExamples:\n  rollcall token revoke ci\n  rollcall token revoke --id 3f9c21ab77d0')
     .action(async (name: string | undefined, { id }: { readonly id?: string }, command: Command) => {
       const context = contextOf(command, io);
       if ((name === undefined) === (id === undefined)) {
-        throw new CliError(exitCodes.usage, 'name either tokens or one token', 'write a name, or --id');
+        throw new CliError(exitCodes.usage, 'exactly one of a name and --id is required', 'write a name, or --id');
       }
       const existed = await withAnswers(context, (client) =>
         client.access.revokeToken(id === undefined ? (name ?? '') : { id }),
@@ -103,27 +103,27 @@ function addCreations(token: Command, io: CliIo): void {
       .command('create <name>')
       .summary('create a token')
       .description(
-        'Creates a token and prints it once: nobody stores it. Its identity is token:NAME, to which a role gives ' +
-          'rights. With --file, a token that programs have already, such as one of Consul, counts here too.',
+        'Creates a token and prints it once; it is not stored. Its identity is token:NAME, to which a role grants ' +
+          'permissions. With --file, imports an existing token, such as a Consul token.',
       )
-      .option('--file <file>', 'take the token in this file instead of a new one; - for standard input')
+      .option('--file <file>', 'import the token in this file instead of generating one; - for standard input')
       .addHelpText('after', createExamples),
     false,
   );
   creates(
     token
       .command('renew <name>')
-      .summary('create the next token of a name')
+      .summary('create another token with the same name')
       .description(
-        'Creates a further token for a name that has one, and prints it once. Both have the identity token:NAME ' +
-          'until the former one expires or you revoke it.',
+        'Creates another token for a name that has one, and prints it once. Both have the identity token:NAME ' +
+          'until the old one expires or you revoke it.',
       )
       .addHelpText('after', '\nExamples:\n  rollcall token renew ci --days 30 > ci.new && mv ci.new ci.token'),
     true,
   );
 }
 
-/** @param file Has an existing token. */
+/** @param file Contains an existing token to import. */
 async function create(context: CliContext, options: CreateTokenOptions, file: string | undefined): Promise<void> {
   const { output } = context;
   const { name, renew } = options;
@@ -148,13 +148,13 @@ async function create(context: CliContext, options: CreateTokenOptions, file: st
   const advice = token === undefined ? ' Keep the token now.' : '';
   output.message(`token:${name} is valid until: ${dateOf(created.expiresMs)}.${advice}`);
   if (renew !== true) {
-    output.message(`Give it rights: \`rollcall role set ROLE --allow read=SERVICE --for token:${name}\``);
+    output.message(`Grant permissions: \`rollcall role set ROLE --allow read=SERVICE --for token:${name}\``);
   }
 }
 
 async function tokenIn(file: string, io: CliIo): Promise<string> {
   const bytes = await bytesOf(file, io, tokenFileBytesMax, () => {
-    const problem = `has more than ${tokenFileBytesMax / 1_024} KiB, so it is no token`;
+    const problem = `has more than ${tokenFileBytesMax / 1_024} KiB, so it is not a token`;
     return new CliError(exitCodes.usage, `${file} ${problem}`, 'name a file with the token alone', { field: 'file' });
   });
   const token = Buffer.from(bytes)
@@ -166,11 +166,11 @@ async function tokenIn(file: string, io: CliIo): Promise<string> {
   throw new CliError(exitCodes.usage, `the token ${problem}`, hint, { field: 'file' });
 }
 
-/** The members take the same token for the same name again, since a client may have to repeat its request. */
+/** Checks for a duplicate here, because members accept the same token and name again to make retries safe. */
 async function refuseKnown(token: string, client: RollcallClient): Promise<void> {
   const hash = hashOfToken(token);
   const known = (await client.access.tokens()).find(({ id }) => id !== '' && hash.startsWith(id));
   if (known === undefined) return;
   const facts = { reason: 'ALREADY_REGISTERED', code: 'ALREADY_EXISTS', field: 'file' } as const;
-  throw new CliError(exitCodes.conflict, `this token exists already, as token:${known.name}`, seeAll, facts);
+  throw new CliError(exitCodes.conflict, `this token already exists, as token:${known.name}`, seeAll, facts);
 }

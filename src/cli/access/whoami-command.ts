@@ -20,10 +20,10 @@ interface Flags {
 export function addWhoAmICommand(program: Command, io: CliIo): void {
   program
     .command('whoami')
-    .summary('show who you are to the cluster, and what you may do')
+    .summary('show your identity and check permissions')
     .description(
       'Shows your identity and when your credential expires. With --can, exits with 4 if the rules do not give you ' +
-        'that right, even while they are not enforced.',
+        'that permission, even while they are not enforced.',
     )
     .option(
       '--can <right...>',
@@ -45,14 +45,14 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
       } else {
         const until = expiresMs === 0 ? '' : `  valid until ${momentOf(expiresMs)}`;
         await output.lines([`${identity}${until}`]);
-        if (problem !== '') output.message(`Your token does not count: ${problem}`);
+        if (problem !== '') output.message(`Your token is not valid: ${problem}`);
         output.message(enforcementText(enforcement));
       }
       if (question === undefined) return;
       const right = `${question.right.verb} ${question.name}`;
       const denied = { reason: 'PERMISSION_DENIED', code: 'PERMISSION_DENIED' } as const;
       if (problem !== '') {
-        // While rights are enforced, members refuse it, whatever anonymous clients may do.
+        // While permissions are enforced, members reject an invalid token even where anonymous clients are allowed.
         const hint = 'name another token with --token-file';
         throw new CliError(exitCodes.denied, `you may not ${right} with this token`, hint, denied);
       }
@@ -67,14 +67,14 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
 
 interface Question {
   readonly right: NonNullable<WhoAmIOptions['can']>;
-  /** What it is about, as in a rule. */
+  /** The service, key or lock, written as in a rule. */
   readonly name: string;
 }
 
 function asked([verb = '', records = '', ...others]: readonly string[], namespace: string): Question {
   if (records === '' || others.length > 0) {
-    const hint = 'name a right and a service: `rollcall whoami --can register web`';
-    throw new CliError(exitCodes.usage, '--can needs two words', hint, { field: 'can' });
+    const hint = 'name a verb and a service: `rollcall whoami --can register web`';
+    throw new CliError(exitCodes.usage, '--can needs two arguments', hint, { field: 'can' });
   }
   const isFull = records === '*' || records.includes('/') || records.includes(':');
   const name = isFull ? records : `${namespace}/${records}`;

@@ -17,18 +17,18 @@ type Problem = Fields['problems'][number];
 export type ClusterHealth = Omit<Fields, 'leader' | 'notes' | 'term'>;
 
 /**
- * A state that lacks fewer committed entries counts as up to date: the members answer at different moments, and a busy
- * cluster commits some hundreds of entries per second.
+ * A member with less lag, in entries, counts as up to date: members respond at different times, and a busy cluster
+ * commits hundreds of entries per second.
  */
 const lagMax = 1_000;
 /** Several heartbeats: a member that was silent for this long may hang. */
 const heardMsMax = 1_000;
-/** Below this, there is little time left to act before the cluster refuses writes. */
+/** Below this, there is little time left to act before the cluster rejects writes. */
 const diskFreeBytesMin = 512 * 1024 * 1024;
 
 const splitPage = '"If both clusters run" in docs/operating/disaster.md';
 
-/** Pure: what the answers of the members mean. @param servers The addresses that were asked first. */
+/** Derives cluster health from the status responses. Pure. @param servers The addresses that were queried first. */
 export function healthOf(view: ClusterView, servers: readonly string[], nowMs: number): ClusterHealth {
   const { asked, leader } = view;
   const reports = reportsOf(asked);
@@ -57,7 +57,7 @@ function verdictOf(serves: boolean, problems: readonly Problem[]): Verdict {
   return problems.length === 0 ? 'well' : 'impaired';
 }
 
-/** The first line for people. */
+/** The summary line of the human-readable output. */
 export function verdictText({ verdict, members, answering, problems }: ClusterHealth, leaderId: string): string {
   if (answering === 0) return 'The cluster is down: no member answers';
   const all = members === 1 ? 'its only member answers' : `all ${members} members answer`;
@@ -71,7 +71,7 @@ function problem(kind: Problem['kind'], memberId: string | null, message: string
   return { kind, memberId, message, next };
 }
 
-/** The reason of each address that the user gave, such as a wrong port. */
+/** Reports why each given address failed, such as a wrong port. */
 function nobodyAnswers(asked: readonly Asked[], servers: readonly string[]): Problem[] {
   if (asked.length === 0) return [problem('no-answer', null, `no member answers at ${servers.join(', ')}`, startHint)];
   return asked.flatMap(silence).map((each) => ({ ...each, kind: 'no-answer' }));
@@ -121,7 +121,7 @@ function notJoined({ reports }: FoundCluster): Problem[] {
   });
 }
 
-/** None while a change is in progress, which needs majorities of both the old and the new voters. */
+/** Reports nothing while a change is in progress, which needs majorities of both the old and the new voters. */
 function evenVoters({ reports, witness }: FoundCluster): Problem[] {
   // Removing a voter would be the wrong advice halfway through a restore.
   if (awaitsMembers(reports)) return [];
@@ -147,7 +147,7 @@ function differentVersions({ reports }: FoundCluster): Problem[] {
   return [problem('versions-differ', null, `the members run different versions: ${each.join(', ')}`, next)];
 }
 
-/** For a member that the cluster is to take in. */
+/** Advice for a member that is waiting to join. */
 const nextOfJoining =
   'wait; if there is no leader, start the silent members; if more than half of the voters have lost their disks, ' +
   'recover the cluster: see docs/operating/disaster.md';
@@ -193,7 +193,7 @@ function problemsOf(asked: Asked, nowMs: number): Problem[] {
     add('disk-nearly-full', `has ${formatBytes(report.diskFreeBytes)} of free disk left`, next);
   }
   if (report.writesLimited) {
-    const next = 'free space on the disks of the members, or enlarge them; then it takes all writes again by itself';
+    const next = 'free space on the disks of the members, or enlarge them; then it accepts all writes again';
     add('writes-limited', 'leads, and refuses writes that need room: too few members have it on their disks', next);
   }
   if (report.backupError !== '') {
@@ -215,7 +215,7 @@ function silence(asked: Asked): Problem[] {
   }
   const peer = peerOf(asked);
   if (cluster?.leader !== undefined && peer?.reachable === true && peer.lastContactMs < heardMsMax) {
-    // Without an address it could not be asked, which is no fault of the cluster.
+    // Without an address it could not be queried, which is not a cluster problem.
     if (address === '') return [];
     const message = `member ${memberId} does not answer here, but the leader hears it: ${why}`;
     return [problem('silent', memberId, message, `check whether ${address} reaches it from here`)];

@@ -3,20 +3,20 @@ import { ClientError } from '../../client/client-error.ts';
 import { clientLimits } from '../../client/limits.ts';
 import type { MemberKind, MemberReport, PeerReport } from '../../client/types.ts';
 
-/** One address and its answer. */
+/** The result of a status request to one address. */
 export interface Answer {
   readonly address: string;
   /** Named by the user or by a member. */
   readonly expected: boolean;
   readonly report: MemberReport | undefined;
   readonly error: string | undefined;
-  /** The member works, and the caller has no right to ask it. */
+  /** Set if the member is up but denied the caller access. */
   readonly refusal?: ClientError;
 }
 
-/** A member, or an address where none answers. */
+/** A member, or an address that did not respond. */
 export interface Asked extends Answer {
-  /** '' for a member that others name without an address for clients. */
+  /** '' if other members report no client address for it. */
   readonly address: string;
   /** The member that answered, or that others report there; undefined if unknown. */
   readonly memberId: string | undefined;
@@ -24,14 +24,14 @@ export interface Asked extends Answer {
   readonly cluster: FoundCluster | undefined;
 }
 
-/** What the members of one cluster that answered report. */
+/** The reports of all responding members of one cluster. */
 export interface FoundCluster {
-  /** '' while it is forming. */
+  /** '' during bootstrap. */
   readonly clusterId: string;
   readonly reports: readonly MemberReport[];
-  /** A leader that hears a majority, if there is one. */
+  /** A leader in contact with a majority, if any. */
   readonly leader: MemberReport | undefined;
-  /** The source for silent members: the leader, or else the member that has applied most. */
+  /** The report that describes unresponsive members: the leader's, or else the most up-to-date one. */
   readonly witness: MemberReport;
 }
 
@@ -44,10 +44,10 @@ export interface ClusterView {
 }
 
 /**
- * Asks each address, and then the members that the answers name, once each. Rejects if all that answer refuse the
- * caller.
+ * Queries each address, and then the members listed in the responses, once each. Rejects if every responding member
+ * denies access.
  *
- * @param given The user named `addresses`: report those that do not answer.
+ * @param given The user specified `addresses`, so those that do not respond are reported.
  */
 export async function surveyCluster(
   client: RollcallClient,
@@ -75,7 +75,7 @@ export async function surveyCluster(
   return viewOf(answers);
 }
 
-/** Pure: combines the answers of all addresses. */
+/** Pure: combines the responses of all addresses. */
 export function viewOf(all: readonly Answer[]): ClusterView {
   const answers = onceEach(all);
   const clusters = clustersOf(reportsOf(answers));
@@ -86,12 +86,11 @@ export function viewOf(all: readonly Answer[]): ClusterView {
   };
 }
 
-/** The answers. */
 export function reportsOf(asked: readonly Answer[]): MemberReport[] {
   return asked.flatMap(({ report }) => (report === undefined ? [] : [report]));
 }
 
-/** The member that has applied most. */
+/** The member with the highest applied index. */
 export function furthest(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
@@ -140,7 +139,7 @@ async function ask(
   }
 }
 
-/** A forming member has no cluster id yet. If there is only one cluster, it counts as part of that. */
+/** A bootstrapping member has no cluster id yet. If there is only one cluster, it counts as part of that. */
 function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
   const ids = [...new Set(reports.map(({ clusterId }) => clusterId).filter((id) => id !== ''))].sort();
   const groups =
@@ -155,8 +154,8 @@ function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
 }
 
 /**
- * Names the members that did not answer, as their cluster knows them. A member that answered at another address is not
- * silent: the address that the others know may not work from here, as with published ports of containers.
+ * Identifies unresponsive members from their cluster's membership. A member that responded at another address is not
+ * silent: its advertised address may not work from here, as with published container ports.
  */
 function named(answers: readonly Answer[], clusters: readonly FoundCluster[]): Asked[] {
   return answers.flatMap((answer) => {
@@ -174,7 +173,7 @@ function named(answers: readonly Answer[], clusters: readonly FoundCluster[]): A
   });
 }
 
-/** Members whose address for clients is unknown. */
+/** Members whose client address is unknown. */
 function unasked(clusters: readonly FoundCluster[]): Asked[] {
   const error = 'no other member knows its address for clients';
   return clusters.flatMap((cluster) =>
@@ -193,7 +192,7 @@ function namedBy(asked: readonly Answer[]): string[] {
   return [...new Set(addresses)].filter((address) => address !== '');
 }
 
-/** One row per member, even if several of its addresses were asked, and one per expected address without answer. */
+/** One row per member, even if it responded at several addresses, and one per expected address that failed. */
 function onceEach(asked: readonly Answer[]): Answer[] {
   const rows = new Map<string, Answer>();
   for (const each of asked) {
@@ -210,7 +209,7 @@ function rowOrder({ cluster, memberId, address }: Asked): string {
   return memberId === undefined ? `~ ${address}` : `${cluster?.clusterId ?? ''} ${memberId} ${address}`;
 }
 
-/** A deposed leader that has not noticed it has a lower term, or hears no majority. */
+/** Ignores a deposed leader that still claims the role: it has a lower term, or no contact with a majority. */
 function leaderOf(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports
     .filter(({ role, fenced, members }) => {

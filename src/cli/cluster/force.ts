@@ -8,7 +8,7 @@ export interface ForceFlags {
   readonly yes?: true;
 }
 
-/** Adds --force, which explains its risk and asks, and --yes. */
+/** Adds --force, which explains its risk and prompts, and --yes. */
 export function withForce(command: Command, description: string): Command {
   return command
     .addOption(new Option('--force', description))
@@ -16,7 +16,7 @@ export function withForce(command: Command, description: string): Command {
 }
 
 /**
- * Explains the risk of --force, and asks if somebody can answer.
+ * Explains the risk of --force, and prompts for confirmation on a terminal.
  *
  * @throws CliError 1 if the answer is not yes: nothing was sent.
  */
@@ -29,7 +29,7 @@ export async function agreedToForce(context: CliContext, { force, yes }: ForceFl
 }
 
 /**
- * Asks if somebody can answer, unless --yes is given.
+ * Prompts for confirmation on a terminal, unless --yes is given.
  *
  * @throws CliError 1 if the answer is not yes: nothing was changed.
  */

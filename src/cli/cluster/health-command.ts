@@ -67,7 +67,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
     });
 }
 
-/** A variable may go on naming a member that was replaced long ago, which is no problem of the cluster. */
+/** ROLLCALL_SERVER may still list a member that was replaced long ago. That is not a cluster problem. */
 function withoutStrays(view: ClusterView, output: Output): ClusterView {
   const isStray = ({ memberId }: Asked): boolean => memberId === undefined;
   const strays = view.leader === undefined ? [] : view.asked.filter(isStray);

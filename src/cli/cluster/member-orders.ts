@@ -34,7 +34,7 @@ Examples:
   rollcall cluster transfer b`;
 
 const promoteRisk =
-  'makes it a voter although it has not caught up: until it has, writes stop after the loss of one member fewer';
+  'makes it a voter although it has not caught up: until it has, the cluster tolerates one failure fewer';
 const removeRisk =
   'removes it although too few of the remaining voters answer: nothing can be written until a majority of them ' +
   'answers, and the id of the removed member can never be used again';
@@ -111,7 +111,7 @@ function addPromote(cluster: Command, io: CliIo): void {
 function addRemove(cluster: Command, io: CliIo): void {
   const remove = cluster
     .command('remove <member-id>')
-    .summary('remove a member for good')
+    .summary('remove a member permanently')
     .description(
       'Removes a member. Its id can never be used again, and the member stops when it learns of the removal. A ' +
         'leader hands over leadership when it is removed.',

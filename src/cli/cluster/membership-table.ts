@@ -2,10 +2,10 @@ import type { ClusterMember, Membership } from '../../client/types.ts';
 import type { CliContext } from '../context.ts';
 
 const header = ['ID', 'KIND', 'PEER ADDRESS', 'DIRECTORY'];
-/** Of the 32 digits; enough to tell two apart. */
+/** Enough of the 32 digits to tell two directory ids apart. */
 const directoryDigitsShown = 12;
 
-/** @param what A line for people above the table: what was done. */
+/** @param what A summary of the change, printed above the table. */
 export async function showMembership({ output }: CliContext, membership: Membership, what?: string): Promise<void> {
   const { clusterId, index, joint, members, removedIds } = membership;
   if (output.format === 'json') {

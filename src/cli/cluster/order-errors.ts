@@ -4,7 +4,7 @@ import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 const members = 'rollcall cluster members';
 const status = 'rollcall cluster status';
 
-/** Why a change was refused, by the fact `problem`: what to try. */
+/** Hints for a rejected membership change, keyed by the error's `problem` fact. */
 const hints: Readonly<Record<string, string>> = {
   'unknown-id': `see which members there are: \`${members}\``,
   'removed-before': 'an id can never be used again: give the new member another memberId and an empty directory',
@@ -14,7 +14,7 @@ const hints: Readonly<Record<string, string>> = {
   'forms-anew': 'restart the new member with --join ADDRESS, where ADDRESS is a member of this cluster',
   'former-answers': 'wait until it is silent; if it runs, its directory is not lost: stop the other process',
   'other-cluster': 'restart it with an empty directory and --join',
-  'not-caught-up': `see how far it is: \`${status}\`; then try again, or let it become a voter by itself`,
+  'not-caught-up': `check its progress: \`${status}\`; then try again, or let it become a voter by itself`,
   'is-voter': `it already votes; to remove the other one: \`rollcall cluster remove ID\``,
   'not-voter': 'name a voter; see which members vote: `rollcall cluster members`',
   'not-learner': 'first add it: `rollcall cluster add PEER-ADDRESS --learner`',
@@ -22,13 +22,13 @@ const hints: Readonly<Record<string, string>> = {
   'too-many-members': 'remove a member that you do not need: `rollcall cluster remove ID`',
 };
 
-/** All others are a conflict. */
+/** All other problems exit with `conflict`. */
 const exitCodeByProblem: Readonly<Record<string, number>> = {
   'unknown-id': exitCodes.notFound,
   unreachable: exitCodes.unavailable,
 };
 
-/** The error of an order about the cluster: what happened, and what to try next. */
+/** Converts the error of a cluster operation to a CliError with a hint. */
 export function orderErrorOf(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
   const told = cliErrorOf(error);
@@ -38,7 +38,7 @@ export function orderErrorOf(error: unknown): unknown {
   return withHint(told, hints[problem] ?? told.hint, exitCodeByProblem[problem]);
 }
 
-/** Whether a learner was refused as a voter because it has not caught up. */
+/** Whether a promotion was rejected because the learner has not caught up. */
 export function isLagging(error: unknown): error is ClientError {
   return error instanceof ClientError && error.reason === 'MEMBERSHIP_REFUSED' && problemOf(error) === 'not-caught-up';
 }

@@ -31,19 +31,19 @@ interface Flags {
 export function addRecoverCommand(cluster: Command, io: CliIo): void {
   cluster
     .command('recover')
-    .summary('make a new cluster of the best remaining member')
+    .summary('rebuild the cluster from the best surviving member')
     .description(
-      'For a cluster that has lost the disks of more than half of its voters. Makes a new cluster of the data of one ' +
-        'stopped member, on its machine. Refuses while a majority answers, or while another member has more. The ' +
-        'former data stays in a folder.',
+      'For a cluster that lost the disks of more than half of its voters. Creates a new cluster from the data of one ' +
+        'stopped member, on its machine. Fails if a majority responds, or if another member has newer data. The ' +
+        'old data is kept in a subfolder.',
     )
     .requiredOption('--config <file>', 'the configuration of the stopped member')
     .option(
       '--gone <ids>',
-      'voters whose data is lost for good, separated by commas; may be repeated',
+      'voters whose data is permanently lost, separated by commas; may be repeated',
       collecting((ids) => ids.split(',')),
     )
-    .option('--dry-run', 'only say what the member has, and what may be missing')
+    .option('--dry-run', 'only show what the member has, and what may be missing')
     .option('--yes', 'do not ask for confirmation on a terminal')
     .addHelpText('after', examples)
     .action(async (flags: Flags, command: Command) => {
@@ -64,9 +64,9 @@ async function recover(
     await checkUsable(config, storage);
     return withOwnState(storage, config.storage.skipEntries, async (own) => {
       const { base, lastWriteMs, registry } = own;
-      const last = lastWriteMs === 0 ? '' : `, and its last write is of ${momentOf(lastWriteMs)}`;
+      const last = lastWriteMs === 0 ? '' : `, and its last write was at ${momentOf(lastWriteMs)}`;
       output.message(`${memberId} has ${sizeOf(registry)}: all up to entry ${base.index} of term ${base.term}${last}.`);
-      output.message('What the cluster acknowledged after that, if anything, is lost.');
+      output.message('Any writes that the cluster acknowledged after that are lost.');
       check(own);
       const reports = await reportsOfOthers(context, config);
       if (!hasServerFlag) await checkAllAsked(context, config, own, reports);
@@ -86,7 +86,7 @@ async function checkUsable(
   storage: StoppedMember['storage'],
 ): Promise<void> {
   if (storage.identity.current?.phase !== 'formed') {
-    throw new CliError(exitCodes.conflict, `${dataDirectory} has no data of a member`, otherWay);
+    throw new CliError(exitCodes.conflict, `${dataDirectory} contains no member data`, otherWay);
   }
   const fenced = await storage.fence.read();
   if (fenced === undefined) return;
@@ -97,7 +97,7 @@ async function checkUsable(
   );
 }
 
-/** What the other members say now, of whatever cluster. */
+/** Fetches the status of the other members, whichever cluster they now belong to. */
 async function reportsOfOthers(context: CliContext, config: MemberConfig): Promise<readonly MemberReport[]> {
   const { initialMembers, join, memberId, tls } = config;
   const known = [
@@ -139,7 +139,7 @@ async function checkAllAsked(
   throw new CliError(exitCodes.conflict, problem, 'name the client addresses of all other voters with --server');
 }
 
-/** @throws CliError if the cluster may still have a majority, or another member has more. */
+/** @throws CliError if the cluster may still have a majority, or another member has a newer log. */
 export function checkAlone(
   {
     areMajority,
@@ -156,7 +156,7 @@ export function checkAlone(
   const stranger = gone.find((id) => !voters.some((voter) => voter.id === id || configuredIdOf(voter.id) === id));
   if (stranger !== undefined) {
     const hint = `its voters are ${voters.map(({ id }) => id).join(', ')}`;
-    throw new CliError(exitCodes.usage, `--gone: ${stranger} is no voter of the cluster`, hint, { field: 'gone' });
+    throw new CliError(exitCodes.usage, `--gone: ${stranger} is not a voter of the cluster`, hint, { field: 'gone' });
   }
   const others = voters.filter((voter) => voter.directoryId !== directoryId);
   const answering = others.filter(({ id }) => answers.has(id));
@@ -184,5 +184,5 @@ export function checkAlone(
   });
   if (better === undefined) return;
   const hint = `stop ${better.memberId}, and run this command there`;
-  throw new CliError(exitCodes.conflict, `${better.memberId} has more than this member`, hint);
+  throw new CliError(exitCodes.conflict, `${better.memberId} has newer data than this member`, hint);
 }

@@ -33,18 +33,18 @@ const reasonOption = ['--reason <text>', 'reason for the change, for the audit l
 export function addRemoteCommand(program: Command, io: CliIo): void {
   const remote = program
     .command('remote')
-    .summary('name other clusters, whose services can be called')
-    .description('Names other clusters. Callers here can then find and call what runs there.')
+    .summary('manage remote clusters')
+    .description('Manages remote clusters. Local callers can discover and call their services.')
     .addHelpText('after', `${addExamples}\n  rollcall remote list`);
   remote
     .command('add <name>')
-    .summary('name another cluster, or change how it is reached')
+    .summary('add or update a remote cluster')
     .description(
-      'Names another cluster. If that enforces rights, each member here needs a token of it in the ' +
+      'Adds or updates a remote cluster. If it enforces permissions, each local member needs a token for it in the ' +
         'file remote-tokens/NAME.token beside its configuration.',
     )
     .requiredOption('--servers <addresses>', 'its members: host:port, separated by commas', parseServers)
-    .option('--remote-ca <file>', 'use TLS: the authority of its members, its ca.crt', single)
+    .option('--remote-ca <file>', 'use TLS: the CA certificate of its members, ca.crt', single)
     .option('--gateway <address>', 'its gateway, if its instances cannot be reached from here', single)
     .option(...reasonOption)
     .addHelpText('after', addExamples)
@@ -61,8 +61,8 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
     });
   remote
     .command('remove <name>')
-    .summary('forget another cluster')
-    .description('Forgets another cluster. Fallbacks that name it pass over it.')
+    .summary('remove a remote cluster')
+    .description('Removes a remote cluster. Fallbacks that list it skip it.')
     .option(...reasonOption)
     .addHelpText('after', '\nExamples:\n  rollcall remote remove eu')
     .action(async (name: string, { reason }: Pick<AddFlags, 'reason'>, command: Command) => {
@@ -76,10 +76,8 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
     });
   remote
     .command('list')
-    .summary('show the other clusters, and the active fallbacks')
-    .description(
-      'Shows how the member that answers gets on with each other cluster, and by which fallbacks calls leave.',
-    )
+    .summary('list remote clusters and active fallbacks')
+    .description('Shows the status of each remote cluster as the responding member sees it, and the active fallbacks.')
     .addHelpText('after', '\nExamples:\n  rollcall remote list')
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
@@ -107,7 +105,7 @@ async function tell(
   else output.message(`there was no cluster ${name}; nothing changed`);
 }
 
-/** A member asks a new remote at once, and gives it two seconds. */
+/** Polls for the result of the first connection: a member contacts a new remote at once, with a 2 s timeout. */
 async function firstContact(client: RollcallClient, name: string): Promise<RemoteReport | undefined> {
   for (let left = 25; left > 0; left--) {
     await sleep(100);
@@ -136,7 +134,7 @@ async function list(client: RollcallClient, { output }: CliContext): Promise<voi
   const { header, ...listed } = await client.listRemotes();
   if (output.format === 'json') return output.json('rollcall.remotes.v1', { ...listed, ...header });
   if (listed.remotes.length === 0)
-    return output.message('this cluster knows no other; see `rollcall remote add --help`');
+    return output.message('there are no remote clusters; see `rollcall remote add --help`');
   const nowMs = new SystemClock().wallMs();
   const rows = listed.remotes.map((each) => {
     const state = remoteTroubles(each, nowMs).join('; ') || `answers; knows this cluster as ${each.identity}`;

@@ -28,7 +28,7 @@ const risk =
 
 /** How long the new member may take to catch up, without --timeout. */
 const waitMsDefault = 600_000;
-/** How often to check how far it is. */
+/** Poll interval for the learner's progress. */
 const lookMs = 1_000;
 
 export function addReplaceCommand(cluster: Command, io: CliIo): void {
@@ -36,9 +36,9 @@ export function addReplaceCommand(cluster: Command, io: CliIo): void {
     .command('replace')
     .argument('<dead-id>', 'the voter to remove')
     .argument('<new-id>', 'the learner that takes its place')
-    .summary('replace a voter by a learner')
+    .summary('replace a voter with a learner')
     .description(
-      'Waits until a learner has caught up, then replaces a voter by it in one step. --timeout limits the waiting ' +
+      'Waits until a learner has caught up, then replaces a voter with it in one step. --timeout limits the waiting ' +
         `(default here: ${formatDuration(waitMsDefault)}).`,
     );
   withReason(withForce(replace, 'replace at once, even if it has not caught up or too few voters answer'))
@@ -61,7 +61,7 @@ interface Wanted {
   readonly reason: string;
 }
 
-/** Retries until the new member has caught up, and prints how far it is. */
+/** Retries until the new member has caught up, and prints its progress. */
 class Replacement {
   readonly #context: CliContext;
   readonly #client: RollcallClient;
@@ -88,7 +88,7 @@ class Replacement {
       } catch (error) {
         if (!isLagging(error)) throw orderErrorOf(error);
       }
-      await unlessAborted(signal, () => this.#sayHowFar());
+      await unlessAborted(signal, () => this.#reportProgress());
       const leftMs = endMs - performance.now();
       if (leftMs <= 0) throw this.#notInTime();
       await sleep(Math.min(lookMs, leftMs), undefined, { signal }).catch(() => undefined);
@@ -96,7 +96,7 @@ class Replacement {
     }
   }
 
-  async #sayHowFar(): Promise<void> {
+  async #reportProgress(): Promise<void> {
     const { servers, serversGiven, output } = this.#context;
     const { byMemberId } = this.#wanted;
     const { leader } = await surveyCluster(this.#client, servers, serversGiven, surveyTimeoutMs(this.#context));

@@ -16,7 +16,7 @@ Examples:
   rollcall cluster status --wide
   rollcall cluster status --server 10.0.0.1:7400 --output json`;
 
-/** Of the 32 digits; enough to see that two differ. */
+/** Enough of the 32 digits to tell two hashes apart. */
 const hashDigitsShown = 12;
 
 const columns: readonly Column<Asked>[] = [
@@ -35,7 +35,7 @@ const columns: readonly Column<Asked>[] = [
   { title: 'ADDRESS', cell: ({ address }) => address },
 ];
 
-/** Empty for a silent member. */
+/** Builds a cell that is empty for an unresponsive member. */
 function said(text: (report: MemberReport) => string): (asked: Asked) => string {
   return ({ report }) => (report === undefined ? '' : text(report));
 }
@@ -43,9 +43,9 @@ function said(text: (report: MemberReport) => string): (asked: Asked) => string 
 export function addStatusCommand(cluster: Command, io: CliIo): void {
   cluster
     .command('status')
-    .summary('what each member knows')
+    .summary('show the status of each member')
     .description(
-      'Asks every given server and all members that these name. LAG: committed entries that the member has not ' +
+      'Queries the given servers and all members that they report. LAG: committed entries that the member has not ' +
         'applied. HEARD: time since the leader last heard from it. LEVEL, with --wide: feature level of the cluster, ' +
         '`1 of 2` if this member already supports level 2. Exits with 5 if no leader with a majority answers.',
     )

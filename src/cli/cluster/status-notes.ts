@@ -6,10 +6,10 @@ import { fallbackLines, remoteTroubles } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
 
-/** Something that an operator should look at, though the cluster is well. */
+/** A warning for the operator that does not affect cluster health. */
 export type Note = JsonFields<'rollcall.status.v1'>['notes'][number];
 
-/** Finds none if the members are too old for the questions, or refuse them. */
+/** Returns no notes if the members are too old for these requests, or reject them. */
 export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs: number): Promise<Note[]> {
   try {
     const { policies } = await client.listPolicies({ consistency: 'stale', signal });
@@ -26,7 +26,7 @@ export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs
       }),
       ...remotes.flatMap((remote) =>
         remoteTroubles(remote, nowMs).map((trouble): Note => {
-          const next = 'this cluster works on; see "When something is lost" in docs/operating/several-clusters.md';
+          const next = 'this cluster keeps working; see "When something is lost" in docs/operating/several-clusters.md';
           return {
             kind: 'remote',
             message: `cluster ${remote.name}, as member ${header.member} sees it: ${trouble}`,

@@ -28,9 +28,9 @@ interface TopFlags {
 export function addTopCommand(program: Command, io: CliIo): void {
   const top = program
     .command('top')
-    .summary('show what the members do, live')
+    .summary('show live member activity')
     .description(
-      'Shows what the members do, updated every interval, until q or Ctrl-C. With --once, with --output json, or if ' +
+      'Shows member activity, updated every interval, until q or Ctrl-C. With --once, with --output json, or if ' +
         'standard output is not a terminal, prints one measurement and exits, with 5 if no leader with a majority ' +
         'answers.',
     )
@@ -91,7 +91,7 @@ class TopRun {
     stdout.write(enterScreen);
     try {
       let before = await this.#sampleUnless(signal);
-      // The first picture has no rates yet.
+      // The first frame has no rates yet.
       let now = before;
       while (before !== undefined && now !== undefined) {
         stdout.write(frame(linesOf(topFigures(before, now)), screen));
@@ -170,7 +170,7 @@ const home = '\u001b[H';
 const clearToLineEnd = '\u001b[K';
 const clearToScreenEnd = '\u001b[J';
 
-/** Draws as many lines as fit over the previous picture. */
+/** Draws as many lines as fit over the previous frame. */
 function frame(lines: readonly string[], screen: Screen): string {
   const { columns, rows } = screen.size();
   const shown = [...lines, '', 'press q to quit'].slice(0, Math.max(1, rows - 1));

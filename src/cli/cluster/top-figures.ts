@@ -6,7 +6,7 @@ import { formatBytes, formatDuration } from '../values.ts';
 
 /** The state of the cluster at one moment. */
 export interface TopSample {
-  /** By a clock that never goes back. */
+  /** Monotonic time. */
   readonly atMs: number;
   readonly view: ClusterView;
 }
@@ -17,15 +17,15 @@ export interface TopMember {
   readonly appliedPerSecond: number | undefined;
 }
 
-/** What changed from one moment to the next. */
+/** Statistics computed from two consecutive samples. */
 export interface TopFigures {
   readonly view: ClusterView;
   readonly intervalMs: number;
-  /** The member that has applied most; undefined if none answers. */
+  /** The member with the highest applied index; undefined if none responds. */
   readonly best: MemberReport | undefined;
   /** Revisions per second: changes of the registry. */
   readonly writesPerSecond: number | undefined;
-  /** Of all members that answer. */
+  /** Summed over all responding members. */
   readonly watches: number;
   readonly sessionStreams: number;
   readonly members: readonly TopMember[];

@@ -20,7 +20,7 @@ const scripts = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
 export function addCompletionCommand(program: Command, io: CliIo): void {
   program
     .command('completion')
-    .summary('print a script that completes commands in a shell')
+    .summary('print a shell completion script')
     .description(
       'Prints a script that completes commands, options, and names of services and keys in a shell. For names it ' +
         'asks the registry. If the shell finds no program named rollcall, the script defines a function with that ' +
@@ -43,7 +43,7 @@ export function addCompletionCommand(program: Command, io: CliIo): void {
 
 type NamesOf = (
   client: RollcallClient,
-  // Old names are good enough here, and need no leader.
+  // Stale names are good enough here, and need no leader.
   options: { readonly namespace: string; readonly prefix: string; readonly consistency: 'stale' } & CallOptions,
 ) => Promise<readonly string[]>;
 
@@ -51,11 +51,11 @@ type NamesOf = (
 function addNames(program: Command, io: CliIo, name: string, namesOf: NamesOf): void {
   const command = program
     .command(name, { hidden: true })
-    .argument('[prefix]', 'how they begin', '')
+    .argument('[prefix]', 'name prefix', '')
     .action(async (prefix: string) => {
       const context = contextOf(command, io);
       const { namespace, timeoutMs } = context;
-      // A long list has many pages, each with a time of its own.
+      // The signal limits the total time: otherwise each page of a long list would get its own timeout.
       const options = { namespace, prefix, consistency: 'stale', signal: AbortSignal.timeout(timeoutMs) } as const;
       try {
         const names = await withClient(context, (client) => namesOf(client, options));

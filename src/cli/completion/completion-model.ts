@@ -19,7 +19,7 @@ export interface CommandModel {
   readonly options: readonly OptionModel[];
   /** The choices for its first argument, if there are only a few. */
   readonly words: readonly string[];
-  /** The hidden command that lists what its first argument may be, such as the services; undefined: none does. */
+  /** The hidden command that lists candidates for the first argument, such as service names, if any. */
   readonly namesFrom: string | undefined;
   /** It takes a command after `--`. */
   readonly startsCommand: boolean;
@@ -33,7 +33,7 @@ const valuesByName: Readonly<Record<string, OptionValue>> = {
   '--status': ['starting', 'up', 'draining', 'down'],
 };
 
-/** By the first argument of a command. */
+/** Keyed by the name of a command's first argument. */
 const namesFrom: Readonly<Record<string, string>> = { service: 'complete-services', key: 'complete-keys' };
 
 const helpName = 'help';
@@ -55,7 +55,7 @@ export function modelOf(command: Command, path = '', above: readonly OptionModel
     commands: below
       .filter((each) => each.name() !== helpName)
       .map((each) => modelOf(each, path === '' ? each.name() : `${path} ${each.name()}`, global))
-      // The commands below have --help instead.
+      // Subcommands have --help instead.
       .concat(path === '' ? helpModel(below.map((each) => each.name())) : []),
   };
 }
@@ -67,14 +67,14 @@ function helpModel(names: readonly string[]): CommandModel {
   return { path: helpName, summary: 'show help for a command', words, ...nothing };
 }
 
-/** The command and all below it. */
+/** The command and all its descendants. */
 export function allCommands(model: CommandModel): CommandModel[] {
   return [model, ...model.commands.flatMap(allCommands)];
 }
 
 function optionModel(option: Option): OptionModel {
   const { long, short, argChoices, description } = option;
-  // Of two long names commander calls the first the short one.
+  // If an option has two long names, commander stores the first as `short`.
   const names = (short?.startsWith('--') === true ? [short, long] : [long, short]).filter((name) => name !== undefined);
   const given = valuesByName[names[0] ?? ''];
   const takesValue = option.required || option.optional;

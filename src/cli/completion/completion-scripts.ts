@@ -2,8 +2,8 @@ import type { CommandModel, OptionModel, OptionValue } from './completion-model.
 import { allCommands } from './completion-model.ts';
 import { shellWord } from '../../format/shell-word.ts';
 
-// What each shell reads. bash and zsh share tables of names, which are functions of plain sh; fish has a line a name.
-// Names of services and keys come from the registry, by hidden commands, which print nothing if they fail.
+// Completion scripts. bash and zsh share lookup tables, written as POSIX sh functions; fish gets one line per name.
+// Service and key names come from the registry through hidden commands, which print nothing on failure.
 
 const programTimeout = '1s';
 const descriptionCharsMax = 80;
@@ -15,7 +15,7 @@ ${ownFunction(launcherPath)}${tables(model)}
 _rollcall() {
   local line=\${COMP_LINE:0:COMP_POINT} current='' found i
   local -a words
-  # Split here and not by bash, which takes host:port apart.
+  # Split here and not by bash, which would split host:port.
   read -ra words <<<"$line"
   local count=\${#words[@]}
   case $line in
@@ -58,7 +58,7 @@ complete -F _rollcall rollcall
 
 export function zshScript(model: CommandModel, launcherPath?: string): string {
   return `#compdef rollcall
-# Completion of rollcall for zsh: source <(rollcall completion zsh), behind compinit.
+# Completion of rollcall for zsh: source <(rollcall completion zsh), after compinit.
 ${ownFunction(launcherPath)}${tables(model)}
 _rollcall() {
   local current=\${words[CURRENT]} found
@@ -89,7 +89,7 @@ if [[ \${funcstack[1]} == _rollcall ]]; then _rollcall; else compdef _rollcall r
 `;
 }
 
-/** Functions of sh that go by the tables. */
+/** Shell functions that parse the command line with the lookup tables. */
 const reading = `# Reads the words before the one that is completed.
 _rollcall_read() {
   _rollcall_command='' _rollcall_expects='' _rollcall_behind='' _rollcall_arguments=0
@@ -158,7 +158,7 @@ end
 `;
 }
 
-/** Functions of sh. Names are followed by a colon and their description. */
+/** The lookup tables, as sh functions. Entries have the form `name:description`. */
 function tables(model: CommandModel): string {
   const commands = allCommands(model);
   const named = (lines: readonly string[]): string => lines.map((line) => ` ${shellWord(line)}`).join('');
@@ -182,7 +182,7 @@ _rollcall_options() {
 ${cases(({ options }) => options.map(({ names, description }) => `${names[0]}:${plain(description)}`))}
   esac
 }
-# What may stand behind an option; fails for one that takes nothing.
+# Prints the possible values of an option; fails if it takes none.
 _rollcall_values() {
   case "$1 $2" in
 ${commands.flatMap((command) => valueCases(command)).join('\n')}
@@ -220,7 +220,7 @@ export function fishScript(model: CommandModel, launcherPath?: string): string {
   const starts = commands.filter(({ startsCommand }) => startsCommand).map(({ path }) => shellWord(path));
   return `# Completion of rollcall for fish: rollcall completion fish | source
 ${fishFunction(launcherPath)}# Prints the command that is being written, the number of its arguments, and options
-# for who asks the registry.
+# for the registry lookup.
 function __rollcall_read
     set -l path ''
     set -l arguments 0

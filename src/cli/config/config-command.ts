@@ -20,7 +20,7 @@ export function addConfigCommand(program: Command, io: CliIo, command: readonly 
     .command('config')
     .summary('show and change the settings of services')
     .description(
-      'Shows and changes keys with their values: the settings of your services. Each key has its last versions, with ' +
+      'Shows and changes keys and values: the settings of your services. Each key keeps its recent versions, with ' +
         'who made them, when and why.',
     )
     .addHelpText('after', examples);

@@ -6,10 +6,7 @@ type Version = Pick<ConfigEntry, 'deleted' | 'key' | 'text' | 'version'>;
 /** Long values with nothing in common would take minutes. */
 const searchMsMax = 5_000;
 
-/**
- * What differs between two versions of a key, as `diff -u` shows two files. Empty: both have the same value; undefined:
- * too much differs.
- */
+/** A unified diff of two versions of a key. Empty if the values are equal; undefined if diffing times out. */
 export function changedLines(before: Version, after: Version): string[] | undefined {
   if (before.text === after.text) return [];
   const titleOf = ({ deleted, key, version }: Version): string =>

@@ -23,8 +23,8 @@ export function addEdit(config: Command, io: CliIo): void {
     .summary('change a value in your editor')
     .description(
       'Opens the value in $VISUAL or $EDITOR, and writes it if you have changed it. If somebody else has changed the ' +
-        'key in the meantime, exits with 6 and keeps your text. The value ends as before: a line end that the editor ' +
-        'adds does not count.',
+        'key in the meantime, exits with 6 and keeps your text. A trailing newline that the editor ' +
+        'adds is ignored.',
     );
   withChangeOptions(edit)
     .addHelpText(
@@ -39,7 +39,7 @@ async function editKey(context: CliContext, key: string, reason: string | undefi
   const { entry } = await withAnswers(context, (client) => client.config.get(key, { namespace }));
   if (entry !== undefined && !isText(entry.value)) {
     const hint = `use a file: \`rollcall config set ${shownWord(key)} --file FILE\``;
-    throw new CliError(exitCodes.usage, `the value of ${key} is no text`, hint, { field: 'key' });
+    throw new CliError(exitCodes.usage, `the value of ${key} is binary and cannot be edited`, hint, { field: 'key' });
   }
   // Only this user can read the directory: the value may be secret.
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-edit-'));
@@ -68,12 +68,12 @@ async function editKey(context: CliContext, key: string, reason: string | undefi
   }
 }
 
-/** Most editors end the last line, also where the value did not. */
+/** Strips the trailing newline that most editors add, unless the original value had one. */
 function asBefore(after: Buffer, before: string): Buffer {
   return !before.endsWith('\n') && after.at(-1) === 0x0a ? after.subarray(0, -1) : after;
 }
 
-/** The editor shares our terminal, so that it stays in the foreground; its signals are not for us. */
+/** The editor shares our terminal, so that it stays in the foreground. We ignore signals while it runs. */
 async function openEditor(file: string, io: CliIo): Promise<void> {
   const { EDITOR = '', VISUAL = '' } = io.environment;
   const editor = VISUAL || EDITOR || 'vi';

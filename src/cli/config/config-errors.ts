@@ -4,7 +4,7 @@ import { type CliContext, withAnswers } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { shownWord } from '../../format/shell-word.ts';
 
-/** Runs a change of a key. Advice after a failure is about keys, not about instances. */
+/** Runs a key operation, and replaces the default error hints, which are about instances. */
 export async function withKeyAdvice<R>(
   context: CliContext,
   key: string,

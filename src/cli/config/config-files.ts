@@ -33,15 +33,15 @@ const formats = ['yaml', 'json', 'env', 'docker'] as const;
 export function addConfigFiles(config: Command, io: CliIo): void {
   const load = config
     .command('import <file>')
-    .summary('set the keys of a file')
+    .summary('import keys from a file')
     .description(
       'Sets the keys that a file declares: YAML, JSON, .env, a list for `docker run --env-file`, or what `consul kv ' +
         'export` and `etcdctl get --prefix -w json` write; - is standard input. Values are taken as they are ' +
-        'written: 1.10 stays 1.10. Up to 128 changes of 1 MiB are made together or not at all. Keys that the file ' +
-        'does not have stay.',
+        'written: 1.10 stays 1.10. Up to 128 changes of 1 MiB are applied atomically. Keys that the file ' +
+        'does not contain are kept.',
     )
-    .option('--prefix <text>', 'put this before each key')
-    .addOption(new Option('--format <format>', 'the form of the file; default: by its name').choices(formats))
+    .option('--prefix <text>', 'prepend this to each key')
+    .addOption(new Option('--format <format>', 'file format; default: inferred from the file name').choices(formats))
     .option('--dry-run', 'only show what would change')
     .option('--secret', 'show the values only with --reveal from now on')
     .option('--no-schema', noSchemaText)
@@ -74,8 +74,8 @@ Examples:
       'Prints keys with their values as a file that `config import` reads back to the same values. The format docker ' +
         'is for `docker run --env-file`, which would take the quotes of a .env file as part of the values.',
     )
-    .option('--prefix <text>', 'only keys that begin with this; it is left out of their names')
-    .addOption(new Option('--format <format>', 'the form of the file; default: yaml').choices(formats))
+    .option('--prefix <text>', 'only keys with this prefix, which is stripped from their names')
+    .addOption(new Option('--format <format>', 'file format; default: yaml').choices(formats))
     .option('--reveal', 'print secret values too, which are left out otherwise')
     .addHelpText(
       'after',
@@ -106,7 +106,7 @@ async function exportKeys(context: CliContext, { format, prefix = '', reveal }: 
   const entries = listed.entries.filter(({ lock }) => lock !== true);
   const chosen = format ?? (output.format === 'json' ? 'json' : 'yaml');
   const isForVariables = chosen === 'env' || chosen === 'docker';
-  // Programs get no schemas, and a .env file has no room for the values of a release.
+  // Programs get no schemas, and a .env file cannot represent the values of a release.
   const settings = [...valuesFor(entries, undefined).values()].filter(({ key }) => !isSchemaKey(key));
   const wanted = isForVariables ? settings : entries;
   const shown = wanted.filter((entry) => !isHidden(entry, reveal));
@@ -114,13 +114,13 @@ async function exportKeys(context: CliContext, { format, prefix = '', reveal }: 
   const text = exportText(shown, chosen, prefix);
   await output.data(output.isTerminal ? text.split('\n').map(printableLine).join('\n') : text);
   const locks = listed.entries.length - entries.length;
-  if (locks > 0) output.message(`left out ${counted(locks, 'key')} with which clients of Consul lock`);
+  if (locks > 0) output.message(`left out ${counted(locks, 'key')} that Consul clients use for locking`);
   const unfit = entries.length - wanted.length;
   if (unfit > 0) output.message(`left out ${counted(unfit, 'key')}: a .env file has no schemas and no releases`);
   const hidden = wanted.length - shown.length;
   if (hidden > 0) output.message(`left out ${counted(hidden, 'secret value')}: --reveal exports them too`);
   const secrets = shown.filter(({ secret }) => secret).length;
   if (isForVariables && secrets > 0) {
-    output.message(`a .env file does not say that ${counted(secrets, 'value')} of it must stay secret`);
+    output.message(`a .env file cannot mark secrets: it contains ${counted(secrets, 'secret value')}`);
   }
 }

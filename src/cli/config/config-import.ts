@@ -16,10 +16,10 @@ import { counted } from '../output/render.ts';
 type Imported = JsonFields<'rollcall.config-import.v1'>;
 type Outcome = Imported['keys'][number]['outcome'];
 
-/** Keys in a message. */
+/** Maximum number of keys listed in a message. */
 const namedMax = 10;
 
-/** What a key of the file does to the cluster. */
+/** The planned change for one key of the file. */
 export interface Step {
   readonly outcome: Outcome;
   readonly before: ConfigEntry | undefined;
@@ -30,14 +30,14 @@ export interface Step {
   };
 }
 
-const bounds = {
-  /** Of one transaction, as members have it. */
+const limits = {
+  /** The server's limit per transaction. */
   operationsMax: 128,
-  /** The same in bytes, with room for the rest of the request. */
+  /** The server's size limit, minus headroom for the rest of the request. */
   bytesMax: 1024 * 1024 - 4 * 1024,
-  /** Of an operation besides key and value. */
+  /** Overhead per operation, besides key and value. */
   operationBytes: 32,
-  /** Keys that are read one by one, rather than all that begin alike. */
+  /** Up to this many keys are read individually; more are listed by their common prefix. */
   singlyMax: 64,
 } as const;
 
@@ -72,13 +72,13 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
   });
 }
 
-/** The same keys as the cluster has them. */
+/** Reads the current entries of these keys. */
 export async function presentOf(
   client: RollcallClient,
   namespace: string,
   keys: readonly Pick<FileKey, 'key'>[],
 ): Promise<ReadonlyMap<string, ConfigEntry>> {
-  if (keys.length <= bounds.singlyMax) {
+  if (keys.length <= limits.singlyMax) {
     const found = await Promise.all(keys.map(({ key }) => client.config.get(key, { namespace })));
     return new Map(found.flatMap(({ entry }) => (entry === undefined ? [] : [[entry.key, entry]])));
   }
@@ -90,10 +90,10 @@ export async function presentOf(
   return new Map(entries.map((entry) => [entry.key, entry]));
 }
 
-/** What the file does not say stays as it is. */
+/** Attributes that the file omits keep their current values. */
 export function stepOf({ flags, key, secret, value }: FileKey, before: ConfigEntry | undefined, isSecret?: true): Step {
   const hasSameFlags = flags === undefined || flags === (before === undefined ? 0 : exactFlagsOf(before));
-  // The number 0 would keep them.
+  // The number 0 would keep the current flags.
   const clearsFlags = flags === 0 && before?.consulFlags !== undefined;
   const after = {
     put: key,
@@ -106,15 +106,15 @@ export function stepOf({ flags, key, secret, value }: FileKey, before: ConfigEnt
   return { outcome: isSame ? 'unchanged' : 'changed', before, after };
 }
 
-/** Each as large as a transaction may be. */
+/** Splits the steps into batches that each fit one transaction. */
 export function batchesOf(steps: readonly Step[]): Step[][] {
   const batches: Step[][] = [];
   let bytes = 0;
   for (const step of steps) {
-    const size = step.after.put.length + step.after.value.length + bounds.operationBytes;
+    const size = step.after.put.length + step.after.value.length + limits.operationBytes;
     const batch = batches.at(-1);
     bytes += size;
-    if (batch !== undefined && batch.length < bounds.operationsMax && bytes <= bounds.bytesMax) batch.push(step);
+    if (batch !== undefined && batch.length < limits.operationsMax && bytes <= limits.bytesMax) batch.push(step);
     else {
       batches.push([step]);
       bytes = size;
@@ -141,7 +141,7 @@ export async function writeKeys(
   }
 }
 
-/** Some instances do not get what was written. */
+/** Warns about written keys with an active release, since some instances will not get the new value. */
 async function noteReleases(client: RollcallClient, context: CliContext, written: readonly Step[]): Promise<void> {
   const { namespace, output } = context;
   if (written.length === 0) return;
@@ -155,7 +155,7 @@ async function noteReleases(client: RollcallClient, context: CliContext, written
     if (released.length === 0) return;
     output.message(`note: releases give some instances other values of ${released.slice(0, namedMax).join(', ')}`);
   } catch (error) {
-    // The user may have the right to write these keys, but not to read those beside them.
+    // The user may have permission to write these keys, but not to read their `.next` keys.
     if (!(error instanceof ClientError)) throw error;
   }
 }

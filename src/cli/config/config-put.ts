@@ -8,18 +8,18 @@ export interface PutFlags {
   readonly reason?: string | undefined;
   readonly ifVersion?: number | undefined;
   readonly ifAbsent?: boolean | undefined;
-  /** Undefined: as it is. */
+  /** Undefined: unchanged. */
   readonly secret?: boolean | undefined;
-  /** False: do not check the value by a schema. */
+  /** False: skip schema validation. */
   readonly schema?: boolean | undefined;
-  /** Undefined: as they are. */
+  /** Undefined: unchanged. */
   readonly flags?: number | undefined;
 }
 
-/** Others may write the same key at the same time. */
+/** Attempt limit for conflicts with concurrent writers. */
 const attemptsMax = 5;
 
-/** Gives a key a value. What is not said about it stays: nobody may reveal a secret by forgetting to say so. */
+/** Sets a value and preserves unspecified attributes, so that omitting --secret never reveals a secret. */
 export async function keepingPut(
   client: RollcallClient,
   namespace: string,
@@ -48,7 +48,7 @@ export async function keepingPut(
   }
 }
 
-/** What is known of a key that the user may write but not read. */
+/** Placeholder for a key that the user may write but not read. */
 const unread = { version: undefined, flags: 0, secret: undefined };
 
 type Present = Pick<ConfigEntry, 'version' | 'flags' | 'secret'> | typeof unread | undefined;
@@ -72,8 +72,8 @@ async function presentOf(
     const name = `${namespace}/${key}`;
     const { allowed, identity } = await client.access.whoAmI({ can: { verb: 'configure', key: name } });
     if (!allowed) throw new ClientError(error.code, error.reason, `${identity} has no right to configure ${name}`);
-    const message = `you have no right to read ${key}, so nobody knows here whether it is secret`;
-    throw new CliError(exitCodes.denied, message, 'say it: add --secret or --no-secret', {
+    const message = `cannot tell whether ${key} is secret: you have no permission to read it`;
+    throw new CliError(exitCodes.denied, message, 'add --secret or --no-secret', {
       reason: 'PERMISSION_DENIED',
       code: 'PERMISSION_DENIED',
       field: 'secret',

@@ -3,14 +3,14 @@ import { ClientError } from '../../client/client-error.ts';
 import { isReached } from '../../client/config/config-release.ts';
 import { counted } from '../output/render.ts';
 
-/** Instances in a message. */
+/** Maximum number of instances listed in a message. */
 const namedMax = 10;
 
 /**
- * Which instances of a service get the new value of a key. A share is a chance for each instance, so that a small
- * service may have none that gets it.
+ * Describes which instances of a service get the new value. The share is a probability per instance, so in a small
+ * service none may get it.
  *
- * @returns Undefined if the service has no instance, or the user may not see them.
+ * @returns Undefined if the service has no instances, or the user may not read them.
  */
 export async function reachedText(
   client: RollcallClient,

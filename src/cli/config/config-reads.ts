@@ -32,16 +32,16 @@ interface DiffFlags extends ReadFlags {
   readonly to?: number;
 }
 
-const staleText = 'ask one member alone, even without a leader';
+const staleText = 'read from a single member, even without a leader';
 
 export function addConfigReads(config: Command, io: CliIo): void {
   config
     .command('get <key>')
     .summary('print the value of a key')
-    .description('Prints the value of a key and nothing else, for scripts: no line end is added in a pipe or a file.')
+    .description('Prints the value of a key and nothing else, for scripts: no newline is added in a pipe or a file.')
     .option('--reveal', revealText)
     .option('--stale', staleText)
-    .option('--instance <id>', 'the value that this instance gets while a release is under way')
+    .option('--instance <id>', 'the value that this instance gets while a release is in progress')
     .addHelpText(
       'after',
       `
@@ -55,7 +55,7 @@ Examples:
     .command('list [prefix]')
     .summary('list keys with their values')
     .description('Lists the keys that begin with a prefix, or all keys.')
-    .option('--keys', 'print only the names, one a line')
+    .option('--keys', 'print only the names, one per line')
     .option('--reveal', revealText)
     .option('--stale', staleText)
     .option('--wide', wideText)
@@ -73,7 +73,7 @@ Examples:
   config
     .command('history <key>')
     .summary('show who has changed a key')
-    .description('Shows the last versions of a key, the newest first, also after it was deleted.')
+    .description('Shows the recent versions of a key, newest first, even after it was deleted.')
     .option('--reveal', revealText)
     .option('--wide', wideText)
     .addHelpText(
@@ -103,7 +103,7 @@ async function get(context: CliContext, key: string, flags: GetFlags): Promise<v
   const { namespace, output } = context;
   const { entry, header } = await withAnswers(context, (client) => find(client, context, key, flags));
   if (entry === undefined) throw unknownKey(context, key);
-  // Not even as JSON: a script would take what stands there instead for the value.
+  // Fail in JSON mode too: a script would mistake the placeholder for the value.
   if (isHidden(entry, flags.reveal)) throw secretError(key);
   if (output.format === 'json') {
     await output.json('rollcall.config-get.v1', {
@@ -116,7 +116,7 @@ async function get(context: CliContext, key: string, flags: GetFlags): Promise<v
   } else if (isText(entry.value)) {
     await output.lines(entry.text.replace(/\n$/, '').split('\n').map(printableLine));
   } else {
-    const message = `the value of ${key} is no text (${formatBytes(entry.value.length)})`;
+    const message = `the value of ${key} is binary (${formatBytes(entry.value.length)})`;
     const hint = `write it to a file: \`rollcall config get ${shownWord(key)}\` > FILE`;
     throw new CliError(exitCodes.usage, message, hint, { field: 'key' });
   }
@@ -218,7 +218,7 @@ async function diff(context: CliContext, key: string, { from, reveal, to }: Diff
   }
   const isShown = [before, after].every((entry) => !isHidden(entry, reveal) && isText(entry.value));
   if (!isShown) {
-    const same = Buffer.compare(before.value, after.value) === 0 ? 'the same value' : 'another value';
+    const same = Buffer.compare(before.value, after.value) === 0 ? 'the same value' : 'different values';
     output.message(`versions ${before.version} and ${after.version} of ${key} have ${same}`);
     if (isHidden(before, reveal) || isHidden(after, reveal)) output.message('it is secret: add --reveal to show it');
     return;

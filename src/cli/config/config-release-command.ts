@@ -24,21 +24,21 @@ interface ReleaseFlags extends ValueFlags {
   readonly reason?: string;
 }
 
-/** Others may write the same keys at the same time. */
+/** Attempt limit for conflicts with concurrent writers. */
 const attemptsMax = 5;
 
 export function addReleases(config: Command, io: CliIo, given: readonly string[] | undefined): void {
   const release = config
     .command('release <key> [value]')
     .usage('<key> [value] [options]\n       rollcall config release <key> [options] -- <value>')
-    .summary('give a new value to a share of the instances')
+    .summary('roll out a value to a share of the instances')
     .description(
       'Gives a new value to a share of the instances, or changes the share of a release that has begun. Instances ' +
         'that have the value keep it while the share grows. It reaches programs that `rollcall run --with-config` ' +
-        'starts, and views of the TypeScript client that name their `instance`. All others have the present value.',
+        'starts, and views of the TypeScript client that name their `instance`. All others keep the current value.',
     )
-    .requiredOption('--share <percent>', 'how many of the instances get it, from 1 to 100', parseShare)
-    .option('--service <name>', 'name the instances of this service that get it; default: the first part of the key')
+    .requiredOption('--share <percent>', 'percentage of instances that get it, from 1 to 100', parseShare)
+    .option('--service <name>', 'list the instances of this service that get it; default: the first part of the key')
     .option('--file <file>', 'take the value from this file, byte for byte')
     .option('--secret', 'show the value only with --reveal')
     .option('--no-secret', 'show the value')
@@ -69,7 +69,7 @@ function addEnds(config: Command, io: CliIo): void {
   const promote = config
     .command('promote <key>')
     .summary('give the new value of a release to all instances')
-    .description('Gives all instances the new value. Exits with 3 if no release of the key is under way.');
+    .description('Gives all instances the new value. Exits with 3 if no release of the key is in progress.');
   withChangeOptions(promote)
     .addHelpText('after', '\nExamples:\n  rollcall config promote web/timeout')
     .action(async (key: string, { reason }: { readonly reason?: string }) => {
@@ -80,9 +80,9 @@ function addEnds(config: Command, io: CliIo): void {
     });
   const abort = config
     .command('abort <key>')
-    .summary('end a release: all have the present value again')
+    .summary('cancel a release')
     .description(
-      'Ends a release: its instances get the present value again. Exits with 3 if no release of the key is under way.',
+      'Cancels a release: its instances revert to the current value. Exits with 3 if the key has no active release.',
     );
   withChangeOptions(abort)
     .addHelpText('after', '\nExamples:\n  rollcall config abort web/timeout --reason errors')
@@ -101,7 +101,7 @@ function addEnds(config: Command, io: CliIo): void {
     });
 }
 
-/** What a key is, and what it is to become. */
+/** Reads the current entry of a key and its pending release. */
 async function releaseOf(
   client: RollcallClient,
   namespace: string,
@@ -121,7 +121,7 @@ async function start(
   const [present, next] = await releaseOf(client, namespace, key);
   const after = value ?? next?.value;
   if (after === undefined) {
-    throw new CliError(exitCodes.notFound, `no release of ${key} has begun`, 'write the new value behind the key', {
+    throw new CliError(exitCodes.notFound, `no release of ${key} has begun`, 'write the new value after the key', {
       reason: 'UNKNOWN_KEY',
       field: 'value',
     });
@@ -131,7 +131,7 @@ async function start(
     flags: share,
     secret: secret ?? next?.secret ?? present?.secret ?? false,
     schema: schema && grown === undefined,
-    // The value that was read must still be there. It has the same reason as before.
+    // When only the share changes, the value must be unchanged since the read, and keeps its reason.
     ifVersion: grown?.version,
     reason: reason ?? grown?.reason,
   });
@@ -150,7 +150,7 @@ async function promoted(
     const { header, succeeded, versions } = await client.config.txn({
       namespace,
       compare: { [key]: present?.version ?? 0, [next.key]: next.version },
-      // The flags of the other key are its share.
+      // The flags of the `.next` key hold the share, so they are not copied.
       then: [{ put: key, value, secret, flags: keptFlagsOf(present) }, { delete: next.key }],
       // It was checked when the release began.
       checkSchema: false,
@@ -159,7 +159,9 @@ async function promoted(
     if (succeeded) return { header, version: versions[0] ?? 0, changed: true };
   }
   const hint = `see who changes it: \`rollcall config history ${shownWord(key)}\``;
-  throw new CliError(exitCodes.conflict, `others change ${key} all the time`, hint, { reason: 'CHANGED_MEANWHILE' });
+  throw new CliError(exitCodes.conflict, `too many concurrent changes to ${key}`, hint, {
+    reason: 'CHANGED_MEANWHILE',
+  });
 }
 
 async function tellStarted(

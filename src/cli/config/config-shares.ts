@@ -6,7 +6,7 @@ import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { shownWord } from '../../format/shell-word.ts';
 
-// A release gives a share of the instances another value than the key has. Commands that change the key say so.
+// During a release, a share of the instances gets a different value. Commands that change the key warn about that.
 
 /** The next value of a key, if a release of it has begun. */
 export async function nextOf(client: RollcallClient, namespace: string, key: string): Promise<ConfigEntry | undefined> {
@@ -14,18 +14,18 @@ export async function nextOf(client: RollcallClient, namespace: string, key: str
   return (await client.config.get(nextKeyOf(key), { namespace })).entry;
 }
 
-/** Says so after a change of the key. */
+/** Prints a note if the changed key has an active release. */
 export async function noteRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
   const state = await stateOf(client, context, key);
   if (state !== undefined) context.output.message(`note: ${state}; to end that: ${abort(key)}`);
 }
 
-/** @throws CliError if the user may want to be rid of that value, and would go back behind the present one. */
+/** @throws CliError during a release: the user may mean to abort it, but a rollback would undo the current value. */
 export async function refuseDuringRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
   const state = await stateOf(client, context, key);
   // A deleted key has no present value.
   if (state === undefined || (await isDeleted(client, context, key))) return;
-  const hint = `end that: ${abort(key)}; or say which version is to come back, with --to`;
+  const hint = `end that: ${abort(key)}; or choose the version to restore with --to`;
   throw new CliError(exitCodes.conflict, state, hint, { reason: 'CHANGED_MEANWHILE', field: 'to' });
 }
 
@@ -39,7 +39,7 @@ async function stateOf(client: RollcallClient, { namespace }: CliContext, key: s
     const next = await nextOf(client, namespace, key);
     return next && `a release gives ${next.flags} % of the instances another value of ${key}`;
   } catch (error) {
-    // The user may have the right to write this key, but not to read the one beside it.
+    // The user may have permission to write this key, but not to read its `.next` key.
     if (error instanceof ClientError) return undefined;
     throw error;
   }

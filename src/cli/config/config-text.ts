@@ -5,12 +5,12 @@ import { releasedKeyOf } from '../../client/config/next-key.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { formatBytes } from '../values.ts';
 
-// How values of keys are shown. They may be secret, long, or no text at all.
+// Formats key values, which may be secret, long or binary.
 
 export const revealText = 'show secret values';
 const shownCharsMax = 60;
 
-/** In UTF-8, and with no character that only other files have. */
+/** Whether the value is valid UTF-8 without NUL bytes. */
 export function isText(value: Uint8Array): boolean {
   return isUtf8(value) && !value.includes(0);
 }
@@ -24,7 +24,7 @@ export function printableLine(line: string): string {
   return line.split('\t').map(printable).join('\t');
 }
 
-/** A value in a table: one line of it. */
+/** A one-line summary of a value, for tables. */
 export function valueText(
   entry: Pick<ConfigEntry, 'value' | 'text' | 'secret' | 'deleted'>,
   reveal: boolean | undefined,
@@ -32,7 +32,7 @@ export function valueText(
 ): string {
   if (entry.deleted) return '(deleted)';
   if (isHidden(entry, reveal)) return '(secret)';
-  if (!isText(entry.value)) return `(no text, ${formatBytes(entry.value.length)})`;
+  if (!isText(entry.value)) return `(binary, ${formatBytes(entry.value.length)})`;
   if (entry.text === '') return '(empty)';
   const lines = entry.text.replace(/\n$/, '').split('\n');
   const [first = ''] = lines;
@@ -41,12 +41,12 @@ export function valueText(
   return lines.length === 1 ? shown : `${shown} (and ${lines.length - 1} more)`;
 }
 
-/** How many instances get the next value of a key; of any other key nothing. */
+/** The release share of a `.next` key; '' for any other key. */
 export function shareText({ deleted, flags, key }: ConfigEntry): string {
   return deleted || releasedKeyOf(key) === undefined ? '' : `  (for ${flags} % of the instances)`;
 }
 
-/** What the documents of JSON say of one version. */
+/** The JSON output fields of one key version. */
 export function entryFields(
   entry: ConfigEntry,
   reveal: boolean | undefined,

@@ -13,7 +13,7 @@ interface WatchFlags {
 export function addConfigWatch(config: Command, io: CliIo): void {
   config
     .command('watch [prefix]')
-    .summary('print every change of keys')
+    .summary('print key changes as they happen')
     .description(
       'Prints the keys that begin with a prefix, or all keys, and then every change until Ctrl-C. If the connection ' +
         'breaks, continues on another member. With --output json, prints one line per change.',
@@ -37,7 +37,7 @@ Examples:
         context,
         async (client) => {
           const onInterrupted = (error: Parameters<typeof troubleOf>[0]): void => {
-            // Once per break, not once per attempt.
+            // Report once per disconnection, not once per attempt.
             if (isTold || (!isBegun && performance.now() - startedMs < silentMs)) return;
             isTold = true;
             output.message(isBegun ? `${troubleOf(error)}; continuing on another member` : noAnswerYet(error));
@@ -60,7 +60,7 @@ Examples:
     });
 }
 
-/** One key. At first all of them; then `+` created, `~` changed, `-` deleted. */
+/** Formats one key: no sign in the initial snapshot; then `+` created, `~` changed, `-` deleted. */
 function changeLine(entry: ConfigEntry, reveal: boolean | undefined, isChange: boolean): string {
   const { createRevision, deleted, key, modifyRevision, version } = entry;
   const sign = !isChange ? ' ' : deleted ? '-' : createRevision === modifyRevision ? '+' : '~';

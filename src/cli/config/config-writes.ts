@@ -26,10 +26,10 @@ interface RollbackFlags extends ChangeFlags {
   readonly to?: number;
 }
 
-export const noSchemaText = 'do not check values by the JSON Schema in the key .schema beside or above';
+export const noSchemaText = 'skip validation against the JSON Schema in a sibling or ancestor .schema key';
 
 export function withChangeOptions(command: Command): Command {
-  return command.option('--reason <text>', 'why, for the history of the key');
+  return command.option('--reason <text>', 'reason for the change, shown in the key history');
 }
 
 function withVersionOption(command: Command): Command {
@@ -44,10 +44,10 @@ export function addConfigWrites(config: Command, io: CliIo, given: readonly stri
   const set = config
     .command('set <key> [value]')
     .usage('<key> <value> [options]\n       rollcall config set <key> [options] -- <value>')
-    .summary('give a key a value')
+    .summary('set the value of a key')
     .description(
       'Creates a key, or gives it a new value. The value may also come from a file, or from standard input for "-". ' +
-        'A key that is secret stays so.',
+        'A secret key stays secret.',
     )
     .option('--file <file>', 'take the value from this file, byte for byte')
     .option('--secret', 'show the value only with --reveal from now on')
@@ -109,11 +109,9 @@ function addDelete(config: Command, io: CliIo): void {
 function addRollback(config: Command, io: CliIo): void {
   const rollback = config
     .command('rollback <key>')
-    .summary('bring back an earlier value')
+    .summary('restore an earlier value')
     .description('Gives a key the value of an earlier version, as a new version. A deleted key comes back.')
-    .option('--to <version>', 'the version to bring back; default: the one before the present one', (text) =>
-      parseInteger(text, 1),
-    );
+    .option('--to <version>', 'the version to restore; default: the previous one', (text) => parseInteger(text, 1));
   withVersionOption(rollback)
     .addHelpText(
       'after',

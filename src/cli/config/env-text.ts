@@ -3,8 +3,8 @@ import { FileError } from '../../base/text/file-text.ts';
 import { pastedMistake } from '../../base/text/pasted-text.ts';
 import type { PlacedKey } from './key-parts.ts';
 
-// Files named `.env`: no standard says how they are read, and the libraries differ. What they all read alike is read
-// so. The rest is refused, with the form that means the same everywhere.
+// `.env` files have no standard, and parsers disagree. This one accepts the syntax that all agree on, and rejects the
+// rest with a portable alternative.
 
 const assignment = /^[ \t]*(?:export[ \t]+)?([A-Za-z_][\w.-]*)[ \t]*=[ \t]*/;
 const substitution = /\$[A-Za-z_{($]/;
@@ -13,7 +13,7 @@ const comment = /^[ \t]*(?:#|$)/;
 /** A value and where it ends in the text, or what is wrong with it. */
 type Read = { readonly value: string; readonly end: number } | { readonly mistake: string };
 
-/** The first line that counts is an assignment, as no line of YAML usually is. */
+/** Whether the first significant line is an assignment, which is unusual in YAML. */
 export function looksLikeEnv(text: string): boolean {
   const [first = ''] = /^[ \t]*[^#\s].*/m.exec(text) ?? [];
   return assignment.test(first) && !/:(?:[ \t]|$)/.test(first);
@@ -41,7 +41,7 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
         next = read.end;
         line += text.slice(start, next).split('\n').length - 1;
       }
-    } else if (!comment.test(written)) problems.push(problem('is no assignment; write NAME=value'));
+    } else if (!comment.test(written)) problems.push(problem('is not an assignment; write NAME=value'));
     start = next + 1;
   }
   if (problems.length > 0) throw new FileError(problems);
@@ -65,7 +65,7 @@ function lineEnd(text: string, from: number): number {
 }
 
 function bareValue(text: string, from: number, end: number): Read {
-  // With the character before it: a comment begins behind a space.
+  // Include the preceding character, because a comment starts after whitespace.
   const value = text
     .slice(from - 1, end)
     .replace(/[ \t]+#.*$/, '')
@@ -73,7 +73,7 @@ function bareValue(text: string, from: number, end: number): Read {
     .slice(1);
   const pasted = pastedMistake(value, true);
   if (pasted !== undefined) return { mistake: pasted };
-  if (value.startsWith('`')) return { mistake: "has back quotes, which some programs keep; write '...'" };
+  if (value.startsWith('`')) return { mistake: "has backticks, which some programs keep; write '...'" };
   if (value.includes('#')) return { mistake: 'has "#", where the value ends for some programs; write it in quotes' };
   return substitution.test(value) ? { mistake: notReplaced } : { value, end };
 }
@@ -99,7 +99,7 @@ function quotedValue(text: string, from: number): Read {
     at = stop + 2;
   }
   const end = lineEnd(text, at);
-  if (!comment.test(text.slice(at, end))) return { mistake: `goes on behind ${quote}; write all of it in quotes` };
+  if (!comment.test(text.slice(at, end))) return { mistake: `has text after the closing ${quote}; quote it all` };
   if (quote === "'") {
     const isEscaped = text[at - 2] === '\\' && at - 2 > from;
     return isEscaped ? { mistake: `has \\', which programs read differently; write it in "..."` } : { value, end };
@@ -115,7 +115,7 @@ function nextOf(text: string, quote: string, from: number): number {
   return search.exec(text)?.index ?? -1;
 }
 
-/** The value as every program reads it; undefined: there is no such form. */
+/** Quotes a value so that all parsers read it alike; undefined if that is impossible. */
 export function envValue(value: string): string | undefined {
   if (/^[\w.,:@%+/=-]*$/.test(value)) return value;
   if (/\r|\\\\|\\$/.test(value)) return undefined;

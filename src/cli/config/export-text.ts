@@ -6,10 +6,10 @@ import { exactFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type KeyFormat, valueMarks } from './key-file.ts';
 
-/** Docker reads no longer line, with its end. */
+/** Docker's line length limit, including the newline. */
 const dockerLineBytesMax = 65_536;
 
-/** Keys as a file that `import` reads back to the same values. @param prefix Is left out of their names. */
+/** Serializes keys so that `import` reads back the same values. @param prefix Stripped from the key names. */
 export function exportText(entries: readonly ConfigEntry[], format: KeyFormat, prefix: string): string {
   const named = entries.map((entry) => [entry.key.slice(prefix.length), entry] as const);
   if (format === 'env' || format === 'docker')
@@ -50,7 +50,7 @@ function marks(entry: ConfigEntry): YAMLMap {
   return map;
 }
 
-/** Without quotes only where every reader of YAML sees a text. */
+/** Omits quotes only where every YAML parser reads a string. */
 function yamlText(text: string): Scalar<string> {
   const scalar = new Scalar(text);
   // A block that begins or ends with white space is read in more than one way.
@@ -65,10 +65,10 @@ function envLine(name: string, entry: ConfigEntry, format: 'env' | 'docker'): st
   const refuse = (why: string): never => {
     const file = format === 'env' ? 'a .env file' : 'a file for `docker run --env-file`';
     const hint = `leave out --format ${format}, or choose other keys with --prefix`;
-    throw new CliError(exitCodes.usage, `${entry.key} cannot stand in ${file}: ${why}`, hint, { field: 'format' });
+    throw new CliError(exitCodes.usage, `${entry.key} cannot be put in ${file}: ${why}`, hint, { field: 'format' });
   };
-  if (!/^[A-Za-z_][\w.-]*$/.test(name)) refuse(`"${name}" is no name there`);
-  if (!isText(entry.value)) refuse('its value is no text');
+  if (!/^[A-Za-z_][\w.-]*$/.test(name)) refuse(`"${name}" is not a valid variable name`);
+  if (!isText(entry.value)) refuse('its value is binary');
   if (format === 'docker') {
     const line = `${name}=${entry.text}\n`;
     if (/[\r\n]/.test(entry.text)) refuse('its value has more than one line');
@@ -76,7 +76,6 @@ function envLine(name: string, entry: ConfigEntry, format: 'env' | 'docker'): st
     return line;
   }
   const value = envValue(entry.text);
-  if (value === undefined)
-    refuse('programs read quotes, backslashes and line ends like those of its value differently');
+  if (value === undefined) refuse('parsers disagree about the quotes, backslashes or line endings in its value');
   return `${name}=${value}\n`;
 }

@@ -5,13 +5,13 @@ import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { bytesOf, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';
 
-// What `consul kv export`, `/v1/kv/?recurse` of Consul and `etcdctl get --prefix -w json` write. None has a form that a
-// file of ours can have.
+// Parses the output of `consul kv export`, Consul's `/v1/kv/?recurse` and `etcdctl get --prefix -w json`. None of these
+// can be confused with our own file format.
 
 type Tell = (path: Path, text: string) => void;
 type Item = Readonly<Record<string, unknown>>;
 
-/** Undefined: the document is no such export. */
+/** Returns undefined if the document is not a Consul or etcd export. */
 export function exportedKeys(document: YamlDocument, tell: Tell, notes: string[]): PlacedKey[] | undefined {
   const { value } = document;
   if (Array.isArray(value)) {
@@ -32,7 +32,7 @@ interface ConsulItem {
   readonly value: unknown;
 }
 
-/** The HTTP interface writes the names with capitals, and null for an empty value. */
+/** Consul's HTTP API capitalizes the field names, and uses null for an empty value. */
 function consulItem(item: unknown): ConsulItem | undefined {
   if (!isGroup(item)) return undefined;
   if ('key' in item && 'flags' in item && 'value' in item) {
@@ -44,7 +44,7 @@ function consulItem(item: unknown): ConsulItem | undefined {
 
 function keysOfConsul(document: YamlDocument, items: readonly ConsulItem[], tell: Tell, notes: string[]): PlacedKey[] {
   const isLock = ({ flags }: ConsulItem): boolean => isLockFlags(flagsOf(flags) ?? 0);
-  // Consul's page makes a folder as an empty key. Programs cannot use it: it is no name of a file or variable.
+  // Consul's UI creates folders as empty keys. They are useless here, since they map to no file or variable name.
   const isFolder = ({ key, value }: ConsulItem): boolean => value === '' && String(key).endsWith('/');
   const locks = items.filter(isLock).length;
   const folders = items.filter((item) => !isLock(item) && isFolder(item)).length;
@@ -55,8 +55,8 @@ function keysOfConsul(document: YamlDocument, items: readonly ConsulItem[], tell
     const { key } = item;
     const value = bytesOf(item.value);
     const flags = flagsOf(item.flags);
-    if (typeof key !== 'string') tell([i], 'has a key that is no text');
-    else if (value === undefined) tell([i, 'value'], `of ${key} is no base64`);
+    if (typeof key !== 'string') tell([i], 'has a key that is not a string');
+    else if (value === undefined) tell([i, 'value'], `of ${key} is not base64`);
     else if (flags === undefined) tell([i, 'flags'], `of ${key} must be a whole number below 2^64`);
     else return [{ key, value, flags, problem: (text: string): FileProblem => document.problem([i, 'key'], text) }];
     return [];
@@ -66,7 +66,7 @@ function keysOfConsul(document: YamlDocument, items: readonly ConsulItem[], tell
 function keysOfEtcd(document: YamlDocument, answer: Item, tell: Tell, notes: string[]): PlacedKey[] {
   const items = Array.isArray(answer['kvs']) ? answer['kvs'].filter(isGroup) : [];
   if (answer['more'] === 'true') tell(['more'], 'says that keys are missing; export without --limit');
-  // etcd leaves out what is empty.
+  // etcd omits empty fields.
   if (items.length > 0 && items.every(({ value }) => value === undefined)) {
     tell(['kvs'], 'has no values; export without --keys-only');
   }
@@ -76,8 +76,8 @@ function keysOfEtcd(document: YamlDocument, answer: Item, tell: Tell, notes: str
     const path = ['kvs', i, 'key'];
     const name = bytesOf(item['key']);
     const value = bytesOf(item['value'] ?? '');
-    if (name === undefined || !isUtf8(name)) tell(path, 'is no text in base64');
-    else if (value === undefined) tell(['kvs', i, 'value'], `of ${Buffer.from(name).toString()} is no base64`);
+    if (name === undefined || !isUtf8(name)) tell(path, 'is not base64-encoded text');
+    else if (value === undefined) tell(['kvs', i, 'value'], `of ${Buffer.from(name).toString()} is not base64`);
     else {
       const key = Buffer.from(name).toString();
       return [{ key, value, problem: (text: string): FileProblem => document.problem(path, text) }];

@@ -8,20 +8,20 @@ import { bytesOf, type FileKey, flagsOf, isGroup, type PlacedKey } from './key-p
 
 export interface KeyFile {
   readonly keys: readonly FileKey[];
-  /** What the user should know of a file that was read. */
+  /** Warnings for the user. */
   readonly notes: readonly string[];
 }
 
-/** `docker`: for `docker run --env-file`, which knows no quotes. */
+/** `docker`: for `docker run --env-file`, which has no quoting. */
 export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
 
-/** How a value is written that needs more than its text. */
+/** Field names for values that are binary or have attributes. */
 export const valueMarks = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
 
 const keyMax = 512;
 const valueBytesMax = 512 * 1024;
 
-/** By its name; JSON is read as YAML. */
+/** Infers the format from the file name. JSON is parsed as YAML. */
 export function formatOf(file: string): KeyFormat {
   return /(?:^|[/\\])\.env(?:\.[^/\\]*)?$|\.env$/i.test(file) ? 'env' : 'yaml';
 }
@@ -30,7 +30,7 @@ export function formatOf(file: string): KeyFormat {
  * Reads keys with their values from YAML, JSON, `.env`, or an export of Consul or etcd.
  *
  * @param file Its name, for the messages.
- * @param prefix Is put before each key.
+ * @param prefix Prepended to each key.
  * @throws FileError with everything that is wrong.
  */
 export function parseKeys(text: string, file: string, format: KeyFormat, prefix: string): KeyFile {
@@ -42,8 +42,10 @@ export function parseKeys(text: string, file: string, format: KeyFormat, prefix:
   for (const { key: name, problem, ...facts } of placed) {
     const key = `${prefix}${name}`;
     if (!/^[!-~]+$/.test(key) || key.length > keyMax) {
-      problems.push(problem(`"${key}" is no key; write 1 to ${keyMax} printable ASCII characters without spaces`));
-    } else if (keys.has(key)) problems.push(problem(`${key} is there twice; write it once`));
+      problems.push(
+        problem(`"${key}" is not a valid key; write 1 to ${keyMax} printable ASCII characters without spaces`),
+      );
+    } else if (keys.has(key)) problems.push(problem(`${key} appears twice; write it once`));
     else if (facts.value.length > valueBytesMax) {
       problems.push(problem(`the value of ${key} has more than ${valueBytesMax / 1024} KiB; write a shorter one`));
     } else keys.set(key, { key, ...facts });
@@ -72,7 +74,7 @@ function keysOfYaml(text: string, file: string, problems: FileProblem[], notes: 
   });
 }
 
-/** With it, Spring uses a document of a file only for some profiles or platforms. */
+/** Properties that restrict a Spring document to certain profiles or platforms. */
 const springCondition = /^spring\.(?:profiles|config\.activate\.[\w-]+)$/;
 
 type Tell = (path: Path, text: string) => void;
@@ -88,7 +90,7 @@ function keysOfGroup(
     const at = [...path, name];
     const key = `${parent}${name}`;
     const problem = (text: string): FileProblem => document.problem(at, text);
-    // A group is no condition: `spring.profiles.active` counts for the whole program.
+    // A mapping is not a condition: `spring.profiles.active` applies to the whole program.
     if (!isGroup(value) && springCondition.test(at.join('.'))) {
       tell(at, 'limits this document to some instances; put it into a file of its own, without this line');
       return [];
@@ -101,7 +103,7 @@ function keysOfGroup(
       }
       return keysOfGroup(value, at, key.endsWith('/') ? key : `${key}/`, document, tell);
     }
-    if (Array.isArray(value)) tell(at, `is a list; write it as one text, such as '["a", "b"]'`);
+    if (Array.isArray(value)) tell(at, `is a list; write it as one string, such as '["a", "b"]'`);
     else tell(at, 'has no value; write "" if it is to be empty');
     return [];
   });
@@ -119,13 +121,13 @@ function markedValue(
   if (foreign !== undefined) {
     tell(
       [...path, foreign],
-      `cannot stand here: keys with "$" in a group are ${known.join(', ')}; write the whole key`,
+      `is not allowed here: keys with "$" in a group are ${known.join(', ')}; write the whole key`,
     );
     return undefined;
   }
   const given = [marked[value], marked[base64]].filter((each) => each !== undefined);
   const bytes = given.length !== 1 ? undefined : marked[value] === undefined ? bytesOf(given[0]) : textIn(given[0]);
-  if (bytes === undefined) tell(path, `needs either ${value} with a text, or ${base64} with bytes in base64`);
+  if (bytes === undefined) tell(path, `needs either ${value} with a string, or ${base64} with bytes in base64`);
   const isSecret = marked[secret];
   if (![undefined, 'true', 'false'].includes(isSecret as string | undefined)) {
     tell([...path, secret], 'write true or false');

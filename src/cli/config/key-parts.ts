@@ -6,12 +6,12 @@ import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 export interface FileKey {
   readonly key: string;
   readonly value: Uint8Array;
-  /** Undefined: the file does not say it. */
+  /** Undefined: not specified in the file. */
   readonly secret?: boolean | undefined;
   readonly flags?: Uint64 | undefined;
 }
 
-/** The same with its place, which is looked up only for a problem. */
+/** A key with its file position, which is looked up only to report a problem. */
 export interface PlacedKey extends FileKey {
   readonly problem: (text: string) => FileProblem;
 }
@@ -20,14 +20,14 @@ export function isGroup(value: unknown): value is Readonly<Record<string, unknow
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Base64, without a character that does not belong there. */
+/** Decodes strict base64; undefined for any other input. */
 export function bytesOf(value: unknown): Uint8Array | undefined {
   if (typeof value !== 'string') return undefined;
   const bytes = Buffer.from(value, 'base64');
   return bytes.toString('base64') === value ? bytes : undefined;
 }
 
-/** A number as it is written; undefined: it would change. */
+/** Parses an unsigned 64-bit decimal without loss of precision; undefined if invalid. */
 export function flagsOf(value: unknown): Uint64 | undefined {
   if (typeof value !== 'string' || !/^\d{1,20}$/.test(value) || BigInt(value) > flagsMax) return undefined;
   return Number.isSafeInteger(Number(value)) ? Number(value) : BigInt(value);

@@ -1,4 +1,4 @@
-// The system loads a library only from a file, so the executable writes that of LevelDB into one for a moment.
+// dlopen needs a file, so the single executable extracts the LevelDB addon to a temporary one.
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { executableRoot, readPackageFile } from '../../base/system-files.ts';
 
-/** O_TMPFILE of Linux, which Node does not name. */
+/** Linux's O_TMPFILE, for which Node has no constant. */
 const withoutName = constants.O_DIRECTORY | 0o20000000;
 
 /** Tells later threads the name under which the library is loaded. */
@@ -19,7 +19,7 @@ function opened(path: string): unknown {
   return addon.exports;
 }
 
-/** Nothing stays behind, however the process ends. */
+/** Uses an anonymous file, so nothing is left behind however the process ends. */
 function loadUnnamed(folder: string, library: Buffer): unknown {
   const descriptor = openSync(folder, constants.O_RDWR | withoutName, 0o600);
   try {
@@ -30,7 +30,7 @@ function loadUnnamed(folder: string, library: Buffer): unknown {
   }
 }
 
-/** For a root without /proc, and file systems without such files. */
+/** Fallback for systems without /proc, and file systems without O_TMPFILE. */
 function loadNamed(folder: string, library: Buffer): unknown {
   const file = join(folder, `.rollcall-${randomUUID()}.node`);
   try {
@@ -43,7 +43,8 @@ function loadNamed(folder: string, library: Buffer): unknown {
 
 /** @throws Error that says what to do. */
 export function loadLevelAddon(): unknown {
-  // The system knows that name without the file. A copy would be unloaded with its thread, while LevelDB's own runs on.
+  // dlopen finds a loaded library by name even after the file is gone. A second copy would be unloaded when its thread
+  // exits, while LevelDB's background thread is still running.
   const loaded: unknown = getEnvironmentData(loadedAs);
   if (typeof loaded === 'string') return opened(loaded);
   const library = readPackageFile(`${executableRoot}level.node`);

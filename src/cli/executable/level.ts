@@ -1,2 +1,2 @@
-// Apart from the other packages, since each member needs it at its start.
+// Separate from the other packages, because every member needs it at startup.
 export const packages = { 'classic-level': () => require('classic-level') as unknown };

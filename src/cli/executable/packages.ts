@@ -1,4 +1,4 @@
-// The packages that programs of dist/ load from node_modules when they first need them.
+// Packages that the bundles in dist/ load lazily from node_modules.
 export const packages = {
   '@grpc/proto-loader': () => require('@grpc/proto-loader') as unknown,
   '@grpc/reflection': () => require('@grpc/reflection') as unknown,

@@ -5,8 +5,8 @@ import { count, document, flag, list, part, text } from './json-parts.ts';
 
 export const callDocuments = {
   'rollcall.trace.v1': document('rollcall.trace.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
+    namespace: text('as requested'),
+    service: text('as requested'),
     steps: list(
       part('trace-step', {
         step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls` or `answer`'),
@@ -23,10 +23,10 @@ export const callDocuments = {
         caller: text('as `namespace/service`; empty: only `identity` is known'),
         identity: text('such as `cert:shop` or `anonymous`; empty if there is a `caller`'),
         target: text('the service that is called, as `namespace/service`'),
-        programs: count('of the caller that follow the service'),
-        reporting: count('those of them that count their calls; 0: nothing is known about calls'),
+        programs: count('caller processes that watch the service'),
+        reporting: count('how many of them report call counts; 0: no call statistics'),
         callsPerMinute: count('each attempt counts'),
-        errorsPerMinute: count('those of them that have failed'),
+        errorsPerMinute: count('failed attempts'),
         meanUs: count('their mean duration, in microseconds'),
         slowestUs: count('the longest one'),
       }),

@@ -8,12 +8,12 @@ const keyVersion = part('key-version', {
   value: z
     .string()
     .nullable()
-    .describe('the value as text; null: it is no text, or it is secret and `--reveal` was not given'),
-  base64: text('the bytes of a value that is no text, in base64').optional(),
+    .describe('the value as text; null: it is binary, or it is secret and `--reveal` was not given'),
+  base64: text('a binary value, in base64').optional(),
   secret: flag('the value is shown only with `--reveal`'),
   deleted: flag('the key was deleted by this version'),
-  lock: flag('clients of Consul lock with the key, so it is no setting').optional(),
-  flags: count('a number for programs, as Consul has it'),
+  lock: flag('Consul clients use the key as a lock, not as a setting').optional(),
+  flags: count('application-defined number, as in Consul'),
   consulFlags: text(
     'the exact flags in decimal, if a client of Consul has set them or they exceed 2^53 - 1',
   ).optional(),
@@ -33,14 +33,14 @@ const importedKey = part('imported-key', {
   version: count('the version now; 0: it was not written'),
 });
 
-const key = text('as asked for');
-const namespace = text('as asked for');
+const key = text('as requested');
+const namespace = text('as requested');
 
 export const configDocuments = {
   'rollcall.config-get.v1': document('rollcall.config-get.v1', { namespace, entry: keyVersion, ...answered }),
   'rollcall.config-list.v1': document('rollcall.config-list.v1', {
     namespace,
-    prefix: text('as asked for; empty: all keys'),
+    prefix: text('as requested; empty: all keys'),
     entries: list(keyVersion, 'by name'),
     ...answered,
   }),
@@ -72,7 +72,7 @@ export const configDocuments = {
     namespace,
     key,
     share: count('how many of the instances get the value, in percent'),
-    version: count('of the key that holds the next value: KEY/.next'),
+    version: count('version of the key that holds the next value: KEY/.next'),
     ...written,
   }),
   'rollcall.config-delete.v1': document('rollcall.config-delete.v1', { namespace, key, ...written }),

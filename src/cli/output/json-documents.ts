@@ -29,18 +29,16 @@ import {
   written,
 } from './json-parts.ts';
 
-// What commands print with `--output json`, field by field. The compiler holds the commands to these types, and tests
-// hold real outputs and docs/reference/json.md to them. Only types are imported by the commands: zod is not loaded.
+// Schemas of the `--output json` documents. The compiler checks the commands against these types, and tests check real
+// output and docs/reference/json.md. Commands import only the types, so zod is not loaded.
 
-const enforcement = z.enum(['off', 'trial', 'on', 'unrecognised']).describe('whether rights are enforced');
+const enforcement = z.enum(['off', 'trial', 'on', 'unrecognised']).describe('whether permissions are enforced');
 
 const rule = part('rule', {
   verbs: list(z.enum(['read', 'register', 'configure', 'operate', 'admin']), 'what it allows'),
-  service: text(
-    '`NAMESPACE/SERVICE`, or the beginning of such names and `*`; absent: it is about keys or locks',
-  ).optional(),
-  key: text('the same for keys').optional(),
-  lock: text('the same for locks').optional(),
+  service: text('`NAMESPACE/SERVICE`, or a prefix followed by `*`; absent: the rule is for keys or locks').optional(),
+  key: text('key pattern, in the same form').optional(),
+  lock: text('lock pattern, in the same form').optional(),
 });
 
 const role = part('role', {
@@ -58,10 +56,10 @@ const token = part('token', {
 });
 
 const change = part('change', {
-  revision: count('of the change'),
+  revision: count('revision of the change'),
   kind: z.enum(['registered', 'updated', 'removed', 'unrecognised']).describe('what happened'),
   key,
-  incarnation: count('of the instance'),
+  incarnation: count('incarnation of the instance'),
   instance: instance.nullable().describe('the instance since then; null: it was removed'),
   cause,
   reason: text('as the caller gave it'),
@@ -106,9 +104,9 @@ const member = part('member', {
     .min(0)
     .nullable()
     .describe('committed entries missing in its state, or in its log if it is silent; null: not known'),
-  clusterId: text('empty while the cluster forms').optional(),
+  clusterId: text('empty during bootstrap').optional(),
   directoryId: text('id of its data directory').optional(),
-  boot: count('raised at each start').optional(),
+  boot: count('incremented at each start').optional(),
   role: memberRole.describe('in its own view').optional(),
   leaderId: text('leader that it follows; empty: none').optional(),
   term: count('its term').optional(),
@@ -123,7 +121,7 @@ const member = part('member', {
   stateHash: text('members with equal `appliedIndex` have equal hashes, or one is wrong').optional(),
   fenced: flag('its state differs from that of the majority, and it serves nothing').optional(),
   members: list(peer, 'what it knows of the members').optional(),
-  version: text('of the program').optional(),
+  version: text('Rollcall version').optional(),
   featureLevel: count('feature level that the cluster writes; 0: forming').optional(),
   featureLevelMax: count('highest feature level that this member supports').optional(),
   uptimeMs: count('time since its start, ms').optional(),
@@ -133,10 +131,10 @@ const member = part('member', {
   sessions: count('live sessions').optional(),
   watches: count('open watches on this member').optional(),
   sessionStreams: count('open session streams on this member').optional(),
-  configKeys: count('keys of configuration').optional(),
+  configKeys: count('configuration keys').optional(),
   configBytes: count('bytes of these keys, with their former versions').optional(),
   diskFreeBytes: count('free bytes on the disk of its data').optional(),
-  writesLimited: flag('it leads, and refuses writes that need room: too few members have it on their disks').optional(),
+  writesLimited: flag('this leader rejects writes that need space: too few members have free disk space').optional(),
   awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
   splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
   backupError: text('why its last scheduled backup failed; empty: it did not').optional(),
@@ -178,7 +176,7 @@ const appliedInstance = part('applied-instance', {
   outcome: z
     .enum(['registered', 'replaced', 'unchanged', 'unrecognised'])
     .describe('`replaced`: the id had other content, or a lease'),
-  incarnation: count('of the instance that is there now'),
+  incarnation: count('incarnation of the current instance'),
   revision: count('revision of its batch'),
 });
 
@@ -220,7 +218,7 @@ export const jsonDocuments = {
     replaced: count('instances that had other content, or a lease'),
     unchanged: count('instances that were registered with this content'),
     instances: list(appliedInstance, 'in the order of the files'),
-    member: text('id of the member that answered last'),
+    member: text('id of the member that responded last'),
   }),
   'rollcall.apply-request.v1': document('rollcall.apply-request.v1', {
     dryRun: z.literal(true).describe('nothing was sent'),
@@ -229,20 +227,17 @@ export const jsonDocuments = {
   'rollcall.certificates.v1': document('rollcall.certificates.v1', {
     certificates: list(
       part('certificate', {
-        name: text('of the member or client'),
+        name: text('name of the member or client'),
         kind: z.enum(['member', 'client']).describe('whose it is'),
         folder: text('where it is'),
         expires: text('when it expires, as in `2027-01-31T12:00:00.000Z`'),
-        authority: z
-          .enum(['old', 'new'])
-          .optional()
-          .describe('which authority signed it, while a new one replaces the old one'),
+        authority: z.enum(['old', 'new']).optional().describe('which CA signed it; only during a CA rotation'),
       }),
       'those that were made, renewed or listed',
     ),
   }),
   'rollcall.check.v1': document('rollcall.check.v1', {
-    ok: flag('false: a file has a problem; the command then ends with 2'),
+    ok: flag('false: a file has a problem; the command then exits with 2'),
     files: list(
       part('checked-file', {
         file: place.file,
@@ -257,7 +252,7 @@ export const jsonDocuments = {
     ),
   }),
   'rollcall.services.v1': document('rollcall.services.v1', {
-    namespace: text('as asked for'),
+    namespace: text('as requested'),
     ...freshness,
     services: list(
       part('service', {
@@ -270,16 +265,16 @@ export const jsonDocuments = {
     ),
   }),
   'rollcall.discover.v1': document('rollcall.discover.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
-    known: flag('false: the registry knows nothing of the service; the command ends with 3'),
+    namespace: text('as requested'),
+    service: text('as requested'),
+    known: flag('false: the registry knows nothing of the service; the command exits with 3'),
     ...freshness,
     instances: list(instance, 'in byte order of their ids'),
   }),
   'rollcall.resolve.v1': document('rollcall.resolve.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
-    known: flag('false: the registry knows nothing of the service; the command ends with 3'),
+    namespace: text('as requested'),
+    service: text('as requested'),
+    known: flag('false: the registry knows nothing of the service; the command exits with 3'),
     ...answered,
     endpoints: list(
       part('resolved-endpoint', {
@@ -289,31 +284,31 @@ export const jsonDocuments = {
         port: count('1 to 65,535'),
         protocol: text('`grpc`, `http`, ...'),
         name: text('name of the endpoint'),
-        weight: count('of the instance'),
+        weight: count('weight of the instance'),
         zone: text('empty if not given'),
         version: text('empty if not given'),
       }),
-      'one for each instance, the best first; if empty, the command ends with 3',
+      'one for each instance, the best first; if empty, the command exits with 3',
     ),
-    degraded: flag('no instance is callable: these are the ones that only a failing check keeps out'),
+    degraded: flag('no instance is callable: these are the ones excluded only by a failing check'),
     registered: count('instances that match the request'),
     callable: count('how many of them can be called'),
     place: clusterPlace.describe('with `--cluster`').optional(),
   }),
   'rollcall.explain.v1': document('rollcall.explain.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
-    known: flag('false: the registry knows nothing of the service; the command ends with 3'),
+    namespace: text('as requested'),
+    service: text('as requested'),
+    known: flag('false: the registry knows nothing of the service; the command exits with 3'),
     ...answered,
-    degraded: flag('no instance is callable, and callers get those that only a failing check keeps out'),
+    degraded: flag('no instance is callable, and callers get those excluded only by a failing check'),
     instances: list(instanceReport, 'in byte order of their ids'),
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),
     fallback: fallbackReport.describe('where its calls go; absent: it has no fallback').optional(),
   }),
   ...callDocuments,
   'rollcall.drain.v1': document('rollcall.drain.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
+    namespace: text('as requested'),
+    service: text('as requested'),
     selector,
     instances: count('how many instances it covers now'),
     acknowledged: z.boolean().nullable().describe('every watcher has acknowledged it; null: without `--wait`'),
@@ -322,8 +317,8 @@ export const jsonDocuments = {
     ...written,
   }),
   'rollcall.undrain.v1': document('rollcall.undrain.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
+    namespace: text('as requested'),
+    service: text('as requested'),
     selector,
     existed: flag('false: there was no such drain, and nothing changed'),
     ...written,
@@ -342,8 +337,8 @@ export const jsonDocuments = {
     events: list(event, 'only `put` in `snapshot` and `reset`'),
   }),
   'rollcall.present.v1': document('rollcall.present.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for; empty: all services of the namespace'),
+    namespace: text('as requested'),
+    service: text('as requested; empty: all services of the namespace'),
     revision: count('revision of this state'),
     member: freshness.member,
     clusterId: freshness.clusterId,
@@ -358,7 +353,7 @@ export const jsonDocuments = {
   }),
   'rollcall.cluster-members.v1': document('rollcall.cluster-members.v1', {
     clusterId: text('32 hex digits'),
-    index: count('log index of this membership; 0: from the forming of the cluster, or from a snapshot'),
+    index: count('log index of this membership; 0: from bootstrap, or from a snapshot'),
     joint: flag('a change is in progress: the old and the new voters decide together'),
     members: list(clusterMember, 'by id'),
     removedIds: list(z.string(), 'removed ids, which can never be used again'),
@@ -373,7 +368,7 @@ export const jsonDocuments = {
   }),
   'rollcall.token.v1': document('rollcall.token.v1', {
     name: text('its identity is `token:NAME`'),
-    token: z.string().nullable().describe('the token; nobody can show it again; null: that of `--file`'),
+    token: z.string().nullable().describe('the token, which cannot be shown again; null: imported with `--file`'),
     expiresMs: count('Unix milliseconds; 0: never'),
   }),
   'rollcall.tokens.v1': document('rollcall.tokens.v1', {
@@ -381,7 +376,7 @@ export const jsonDocuments = {
   }),
   'rollcall.restored.v1': document('rollcall.restored.v1', {
     clusterId: text('id of the new cluster'),
-    revision: count('at which it begins'),
+    revision: count('its initial revision'),
     instances: count('registered instances'),
     services: count('services with an instance'),
     formerFolder: text('where the former content of the data directory is now; empty: there was none'),
@@ -399,7 +394,7 @@ export const jsonDocuments = {
     ),
     drains: list(
       part('restored-drain', {
-        namespace: text('of the service'),
+        namespace: text('namespace of the service'),
         service: text('name of the service'),
         what: text('`all`, or `id=`, `version=` or `zone=` and a value'),
         reason: text('as the operator gave it; may be empty'),
@@ -412,15 +407,15 @@ export const jsonDocuments = {
     identity: text('who you are to the cluster'),
     expiresMs: count('when your credential expires, Unix milliseconds; 0: never, or you have none'),
     enforcement,
-    problem: text('why your token does not count; empty: it does, or you sent none'),
+    problem: text('why your token is invalid; empty: it is valid, or you sent none'),
     allowed: z.boolean().nullable().describe('whether the rules allow what `--can` asks for; null: it was not asked'),
   }),
   'rollcall.history.v1': document('rollcall.history.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
-    revision: count('revision of the answer'),
+    namespace: text('as requested'),
+    service: text('as requested'),
+    revision: count('revision of the response'),
     changes: list(change, 'the latest first'),
-    nextBeforeRevision: count('for `--before`, to see earlier changes; 0: nobody remembers any'),
+    nextBeforeRevision: count('for `--before`, to see earlier changes; 0: none are retained'),
   }),
   'rollcall.top.v1': document('rollcall.top.v1', {
     leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
@@ -443,7 +438,7 @@ export const jsonDocuments = {
     consul: z
       .string()
       .nullable()
-      .describe("where Consul's clients look; null: that port is in use, or `--port` is not the default"),
+      .describe('address of the Consul API; null: that port is in use, or `--port` is not the default'),
     dns: z.string().nullable().describe('host:port of DNS; null: its port is in use'),
     directory: text('its data'),
     temporary: flag('the member removes the directory when it ends'),
@@ -455,12 +450,12 @@ export const jsonDocuments = {
   'rollcall.error.v1': document('rollcall.error.v1', {
     reason: text('one of [errors.md](errors.md#reasons), or one [above](#reasons)'),
     code: text('name of a gRPC status code'),
-    message: text('for people'),
+    message: text('human-readable text'),
     field: z.string().nullable().describe('wrong field, option or argument; null: none'),
     hint: text('what to try next'),
     exitCode: count('exit code of the command'),
     mayHaveApplied: flag('the failed write may have been applied'),
-    retryAfterMs: z.number().min(0).nullable().describe('wait that the member asks for; null: none'),
+    retryAfterMs: z.number().min(0).nullable().describe('retry delay that the member requests; null: none'),
   }),
 } as const;
 

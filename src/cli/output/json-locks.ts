@@ -20,8 +20,8 @@ const lock = part('lock', {
 
 export const lockDocuments = {
   'rollcall.locks.v1': document('rollcall.locks.v1', {
-    namespace: text('as asked for'),
-    prefix: text('as asked for; empty: all locks'),
+    namespace: text('as requested'),
+    prefix: text('as requested; empty: all locks'),
     locks: list(lock, 'by name'),
     ...answered,
   }),

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { checkFailures } from '../../base/instances/check-failures.ts';
 
-// What the documents of json-documents.ts are made of, and what they say of instances.
+// Shared building blocks for the schemas in json-documents.ts.
 
 export const text = (what: string) => z.string().describe(what);
 export const count = (what: string) => z.int().min(0).describe(what);
@@ -19,9 +19,7 @@ const endpoint = part('endpoint', {
   port: count('1 to 65,535'),
 });
 
-const status = z
-  .enum(['starting', 'up', 'draining', 'down', 'unrecognised'])
-  .describe('what the instance says of itself');
+const status = z.enum(['starting', 'up', 'draining', 'down', 'unrecognised']).describe('self-reported status');
 
 const check = part('check', {
   kind: z.enum(['tcp', 'http', 'grpc', 'ttl', 'host', 'unrecognised']).describe('how the members check'),
@@ -32,7 +30,7 @@ const check = part('check', {
   headers: list(part('check-header', { name: text('its name'), value: text('its value') }), '`http`').optional(),
   body: text('`http`: sent with the request').optional(),
   grpcService: text('`grpc`: the service to ask for').optional(),
-  host: text('`http` and `grpc`: the host name to call the server by').optional(),
+  host: text('`http` and `grpc`: the host name to send in the request').optional(),
   tls: flag('`http` and `grpc`: use TLS').optional(),
   tlsName: text('with `tls`: the name to ask for; absent: `host`').optional(),
   intervalMs: count('time between two checks').optional(),
@@ -40,7 +38,7 @@ const check = part('check', {
   rise: count('passes in a row until a failing instance works again').optional(),
   fall: count('failures in a row until the instance is failing').optional(),
   awaitsPass: flag('the instance is `starting` until the check passes').optional(),
-  removeAfterMs: count('a persistent instance that fails for so long is removed').optional(),
+  removeAfterMs: count('a persistent instance that fails for this long is removed').optional(),
 });
 
 const failure = z
@@ -53,7 +51,7 @@ export const selector = part('drain-selector', {
   version: text('all of this version').optional(),
   zone: text('all in this zone').optional(),
   all: z.literal(true).describe('the whole service').optional(),
-}).describe('what is taken out: one of its fields is present');
+}).describe('what is drained: one of its fields is present');
 
 export const drain = part('drain', {
   selector: selector.optional(),
@@ -78,24 +76,24 @@ export const watcher = part('watcher', {
 });
 
 export const fallbackReport = part('fallback-report', {
-  namespace: text('of the service'),
-  service: text('whose calls it is about'),
-  atLeast: count('so many instances the fallback wants'),
+  namespace: text('namespace of the service'),
+  service: text('name of the service'),
+  atLeast: count('minimum number of callable local instances'),
   callable: count('instances that can be called here'),
   places: list(
     part('fallback-place', {
       cluster: text('its name'),
-      percent: count('of the calls that go there directly, rounded up'),
+      percent: count('percent of the calls that go there directly, rounded up'),
       callable: count('instances that can be called there'),
-      problem: text('for people; empty: there is none'),
-      hasGateway: flag('only calls through the own gateway go there'),
+      problem: text('human-readable text; empty: there is none'),
+      hasGateway: flag('it is reached only through the local gateway'),
     }),
     'the other clusters, in their order',
   ),
 });
 
 const routeMark = part('route-mark', {
-  percent: count('of all calls: for its version if that is named, else for all unnamed versions together'),
+  percent: count('percent of all calls: for its version if that is named, else for all unnamed versions together'),
   named: flag('the route names its version'),
 });
 
@@ -113,11 +111,9 @@ export const instance = part('instance', {
   status,
   check: check.describe('as registered').optional(),
   moreChecks: list(check, 'further checks, as registered').optional(),
-  consul: text('what only the interface for clients of Consul reads, as JSON').optional(),
+  consul: text('fields that only the Consul API uses, as JSON').optional(),
   callable: flag('its own status is `up`, its check does not fail, and no operator has drained it'),
-  condition: condition
-    .describe('what members and operators say of it; absent: nothing speaks against a call')
-    .optional(),
+  condition: condition.describe('check failure and drain; absent: it has neither').optional(),
   route: routeMark.describe('its part in the route of its service; absent: there is no route').optional(),
   incarnation: count('revision of its last registration'),
   createRevision: count('revision of the first registration of the id'),
@@ -142,7 +138,7 @@ export const instanceReport = part('instance-report', {
       failure,
       refused: text('why the member does not check the address; empty: it does'),
     }),
-    'of each member that checks it',
+    'one for each member that checks it',
   ),
 });
 
@@ -160,7 +156,7 @@ export const input = part('instance-input', {
   status: z.enum(['starting', 'up', 'draining', 'down']).describe('as given').optional(),
   check: check.describe('as given').optional(),
   moreChecks: list(check, 'further checks, as given').optional(),
-  consul: text('what only the interface for clients of Consul reads, as JSON').optional(),
+  consul: text('fields that only the Consul API uses, as JSON').optional(),
 });
 
 export const key = part('key', {
@@ -171,45 +167,45 @@ export const key = part('key', {
 
 export const cause = z
   .enum(['deregistered', 'lease-expired', 'lease-revoked', 'unspecified', 'unrecognised'])
-  .describe('why it left; `unspecified`: a coalesced batch does not say it');
+  .describe('why it left; `unspecified`: a coalesced batch does not report it');
 
 export const event = z
   .union([
     part('event-put', {
       kind: z.literal('put').describe('registered or changed'),
-      revision: count('of the change'),
+      revision: count('revision of the change'),
       instance,
     }),
     part('event-delete', {
       kind: z.literal('delete').describe('gone'),
-      revision: count('of the change'),
+      revision: count('revision of the change'),
       key,
-      incarnation: count('incarnation that left; 0: a coalesced batch does not say it'),
+      incarnation: count('incarnation that left; 0: a coalesced batch does not report it'),
       cause,
       reason: text('given by the caller that removed it; may be empty'),
     }),
     part('event-leaves', {
       kind: z.literal('leaves').describe('still registered, but the filter no longer matches it'),
-      revision: count('of the change'),
+      revision: count('revision of the change'),
       key,
-      incarnation: count('incarnation that left; 0: a coalesced batch does not say it'),
+      incarnation: count('incarnation that left; 0: a coalesced batch does not report it'),
     }),
   ])
   .meta({ id: 'event' });
 
 export const freshness = {
-  revision: count('revision of the answer, or of its last page'),
+  revision: count('revision of the response, or of its last page'),
   firstRevision: count('revision of the first page'),
   exact: flag('all pages are of one revision'),
-  member: text('id of the member that answered last'),
-  clusterId: text('cluster that counts these revisions, 32 hex digits; empty if the member does not say it'),
-  consistency: z.enum(['linearizable', 'stale']).describe('as asked for'),
-  ageMs: count('how old the answer may be; 0 if linearizable'),
+  member: text('id of the member that responded last'),
+  clusterId: text('cluster that counts these revisions, 32 hex digits; empty if the member does not report it'),
+  consistency: z.enum(['linearizable', 'stale']).describe('as requested'),
+  ageMs: count('maximum age of the response; 0 if linearizable'),
 };
 
-/** Of an answer in one piece. */
+/** Header fields of an unpaginated response. */
 export const answered = {
-  revision: count('revision of the answer'),
+  revision: count('revision of the response'),
   member: freshness.member,
   clusterId: freshness.clusterId,
   consistency: freshness.consistency,
@@ -217,7 +213,7 @@ export const answered = {
 };
 
 export const written = {
-  revision: count('revision of the answer; `--min-revision` waits for it'),
-  member: text('id of the member that answered'),
+  revision: count('revision of the response; `--min-revision` waits for it'),
+  member: text('id of the member that responded'),
   clusterId: freshness.clusterId,
 };

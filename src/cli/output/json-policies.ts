@@ -3,19 +3,22 @@ import { answered, count, document, fallbackReport, flag, list, part, text, watc
 
 // What `rollcall route`, `secure`, `fallback` and `remote` print with `--output json`.
 
-const share = part('version-share', { version: text('as registered'), percent: count('of all calls, 0 to 100') });
+const share = part('version-share', {
+  version: text('as registered'),
+  percent: count('percent of all calls, 0 to 100'),
+});
 
 const policy = part('policy', {
-  namespace: text('of the service'),
-  service: text('whose calls it is about'),
+  namespace: text('namespace of the service'),
+  service: text('name of the service'),
   route: part('route', {
     shares: list(share, 'all other versions share the rest; empty in a history: it was removed'),
-    reviewAfterMs: count('after so many milliseconds it is reported as overdue'),
+    reviewAfterMs: count('after this many milliseconds it is reported as overdue'),
   })
     .describe('present if it is a route')
     .optional(),
   tls: part('service-tls', {
-    trust: text('the secret with the authority of the service; empty in a history: it was removed'),
+    trust: text('the secret with the CA certificate of the service; empty in a history: it was removed'),
     certificate: text('the secret with the certificate of the caller; empty: none'),
     names: list(z.string(), 'the certificate of an instance must have one of them; empty: any name'),
   })
@@ -23,14 +26,14 @@ const policy = part('policy', {
     .optional(),
   fallback: part('fallback', {
     clusters: list(z.string(), 'the preferred one first; empty in a history: it was removed'),
-    atLeast: count('below so many instances, calls leave'),
+    atLeast: count('calls fail over below this many callable instances'),
   })
     .describe('present if it is a fallback')
     .optional(),
-  identity: text('who ordered it'),
+  identity: text('who set it'),
   reason: text('as the operator gave it; may be empty'),
   timeMs: count('when, Unix milliseconds'),
-  revision: count('of the order'),
+  revision: count('revision of the change'),
 });
 
 const version = part('version-calls', {
@@ -42,32 +45,32 @@ const version = part('version-calls', {
 });
 
 export const clusterPlace = part('place', {
-  cluster: text('as asked for'),
+  cluster: text('as requested'),
   stale: flag('it does not answer: `ageMs` says how old the instances are'),
-  gateway: text('through which alone it is called; empty: it is called directly'),
+  gateway: text('gateway that all calls must use; empty: it is called directly'),
 });
 
 const remote = part('remote', {
-  name: text('by which this cluster knows it'),
+  name: text('local name of the remote cluster'),
   servers: list(z.string(), 'host:port of its members'),
   gateway: text('host:port; empty: its instances are called directly'),
   clusterId: text('empty: it has sent no instances yet'),
-  problem: text('for people; empty: there is none'),
+  problem: text('human-readable text; empty: there is none'),
   identity: text('who the member is there; empty: it has not answered yet'),
   tokenExpiresMs: count('Unix milliseconds; 0: never'),
-  caExpiresMs: count('of the last of its authorities, Unix milliseconds; 0: no TLS'),
-  services: list(z.string(), 'the first 100 that the member follows there, as `NAMESPACE/SERVICE`'),
+  caExpiresMs: count('when its last CA expires, Unix milliseconds; 0: no TLS'),
+  services: list(z.string(), 'the first 100 that the member watches there, as `NAMESPACE/SERVICE`'),
 });
 
 export const policyDocuments = {
   'rollcall.remotes.v1': document('rollcall.remotes.v1', {
-    clusterName: text('of this cluster'),
+    clusterName: text('name of this cluster'),
     remotes: list(remote, 'by name, as the member that answers sees them'),
-    active: list(fallbackReport, 'the fallbacks by which calls leave now'),
+    active: list(fallbackReport, 'fallbacks that currently send calls to other clusters'),
     ...answered,
   }),
   'rollcall.remote-set.v1': document('rollcall.remote-set.v1', {
-    name: text('as asked for'),
+    name: text('as requested'),
     existed: flag('there was a cluster of this name before'),
     ...written,
   }),
@@ -76,16 +79,16 @@ export const policyDocuments = {
     ...answered,
   }),
   'rollcall.route.v1': document('rollcall.route.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
+    namespace: text('as requested'),
+    service: text('as requested'),
     policy: policy.nullable().describe('its route; null: it has none'),
     versions: list(version, 'those that the route names, and those with an instance'),
     disobeying: list(watcher, 'watchers that have not said that they obey routes; empty without a route'),
     ...answered,
   }),
   'rollcall.policy-set.v1': document('rollcall.policy-set.v1', {
-    namespace: text('as asked for'),
-    service: text('as asked for'),
+    namespace: text('as requested'),
+    service: text('as requested'),
     existed: flag('the service had such a policy before'),
     ...written,
   }),

@@ -10,7 +10,7 @@ const counts = part('snapshot-counts', {
   leases: count('leases, those of sessions too'),
   sessions: count('sessions'),
   keys: count('settings'),
-  locks: count('locks that somebody has'),
+  locks: count('held locks'),
   roles: count('roles'),
   tokens: count('tokens'),
 });
@@ -33,8 +33,8 @@ const leased = part('leased-service', {
 
 const place = {
   file: text('as named on the command line'),
-  clusterId: text('cluster that the backup is of'),
-  revision: count('of the cluster when the backup was made'),
+  clusterId: text('cluster that was backed up'),
+  revision: count('cluster revision when the backup was made'),
 };
 
 export const snapshotDocuments = {
@@ -42,7 +42,7 @@ export const snapshotDocuments = {
     ...place,
     memberId: text('member that made it'),
     timeMs: count('when it began, Unix milliseconds by the clock of that member'),
-    version: text('of the program of that member'),
+    version: text('Rollcall version of that member'),
     featureLevel: count('feature level of the cluster'),
     appliedIndex: count('log index of the last entry in it'),
     bytes: count('size of the file'),
@@ -57,7 +57,7 @@ export const snapshotDocuments = {
     kept: count('instances that were left to running processes'),
     skipped: count('keys that were left out, since they are or were in use as locks'),
     leased: list(leased, 'services whose leased instances were left out'),
-    refused: count('records that the cluster refused'),
+    refused: count('records that the cluster rejected'),
     changes: list(change, 'all but the unchanged ones'),
   }),
 } as const;

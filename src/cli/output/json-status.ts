@@ -24,13 +24,13 @@ const problem = part('problem', {
     ])
     .describe('what is wrong'),
   memberId: z.string().nullable().describe('member with the problem; null: the cluster, or not known'),
-  message: text('for people'),
+  message: text('human-readable text'),
   next: text('what to do about it'),
 });
 
 const note = part('note', {
   kind: z.enum(['route-overdue', 'remote', 'fallback-active']).describe('what it is about'),
-  message: text('for people'),
+  message: text('human-readable text'),
   next: text('what to do about it'),
 });
 
@@ -42,10 +42,10 @@ export const statusDocuments = {
     leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     members: count('members of the cluster, as far as known'),
-    answering: count('members that answered'),
+    answering: count('members that responded'),
     services: known('services with an instance, in all namespaces'),
     instances: known('registered instances, in all namespaces'),
-    problems: list(problem, 'empty if the cluster is well'),
-    notes: list(note, 'what to look at besides; they change neither verdict nor exit code'),
+    problems: list(problem, 'empty if the cluster is healthy'),
+    notes: list(note, 'warnings; they change neither verdict nor exit code'),
   }),
 } as const;

@@ -4,12 +4,12 @@ import { count, document, flag, list, part, text } from './json-parts.ts';
 
 // What `rollcall sync`, `import` and `export` print with `--output json`.
 
-const name = text('of the registry; it marks the copies');
+const name = text('registry name, used to label the copies');
 const direction = z.enum(directions).describe('into Rollcall, or out of it');
 const dryRun = flag('nothing was changed');
-const copyKey = { service: text('as the target names it'), id: text('of the copy') };
+const copyKey = { service: text('as the target names it'), id: text('id of the copy') };
 const copy = part('copy', copyKey);
-const leftOut = part('left-out', { ...copyKey, id: text('of the original'), reason: text('why there is no copy') });
+const leftOut = part('left-out', { ...copyKey, id: text('id of the original'), reason: text('why there is no copy') });
 
 const waiting = part('waiting-removal', {
   reason: z.enum(holdReasons).describe('the last of their services, many together, or after a failure of the source'),
@@ -19,10 +19,10 @@ const waiting = part('waiting-removal', {
 
 const directionStatus = part('sync-direction', {
   direction,
-  copies: count('in the target'),
-  services: count('that have copies'),
+  copies: count('number of copies in the target'),
+  services: count('number of services with copies'),
   serviceNames: list(z.string(), 'the first 200'),
-  currentMs: count('when both sides were last known to be in step, Unix milliseconds; 0: never'),
+  currentMs: count('when both sides were last known to be in sync, Unix milliseconds; 0: never'),
   problem: text('why nothing is copied now; empty: all is well'),
   waiting: list(waiting, 'copies that stay for now, although their originals are missing'),
   leftOut: count('instances without a copy'),
@@ -32,10 +32,10 @@ const directionStatus = part('sync-direction', {
 const sync = part('sync', {
   name,
   kind: text('such as `consul`'),
-  url: text('of the registry'),
-  namespace: text('of the services in Rollcall'),
-  runsAt: z.string().nullable().describe('host and process that work for it; null: none does'),
-  standby: count('further processes that wait'),
+  url: text('URL of the registry'),
+  namespace: text('namespace of the services in Rollcall'),
+  runsAt: z.string().nullable().describe('host and process that run it; null: not running'),
+  standby: count('number of standby processes'),
   directions: list(directionStatus, 'as of the last change, and at most a minute old while it runs'),
 });
 

@@ -37,12 +37,12 @@ export class Output {
     this.format = format;
   }
 
-  /** Lines of data. Resolves once the reader accepts more: a slow reader slows the command, but fills no memory. */
+  /** Writes lines with backpressure: a slow reader slows the command instead of filling memory. */
   async lines(lines: readonly string[]): Promise<void> {
     if (lines.length > 0) await this.data(`${lines.join('\n')}\n`);
   }
 
-  /** The same for data that may be of any form. */
+  /** Like `lines`, for raw data. */
   async data(data: string | Uint8Array): Promise<void> {
     if (this.#stdout.destroyed || this.#stdout.write(data)) return;
     await new Promise<void>((resolve) => {
@@ -58,7 +58,7 @@ export class Output {
     });
   }
 
-  /** Standard output is a terminal, which some characters steer. */
+  /** Whether standard output is a terminal, which interprets control characters. */
   get isTerminal(): boolean {
     return 'isTTY' in this.#stdout && this.#stdout.isTTY === true;
   }
@@ -68,7 +68,7 @@ export class Output {
     return this.lines([jsonLine(schema, fields)]);
   }
 
-  /** The same on standard error: a failure. */
+  /** Writes an error as one line of JSON to standard error. */
   jsonError(fields: JsonFields<'rollcall.error.v1'>): void {
     if (!this.#stderr.destroyed) this.#stderr.write(`${jsonLine('rollcall.error.v1', fields)}\n`);
   }
@@ -85,19 +85,19 @@ export class Output {
     );
   }
 
-  /** Commands in back quotes are written as the user starts them. */
+  /** Writes a message to standard error, after applying `advice`. */
   message(text: string): void {
     if (this.#stderr.destroyed) return;
     for (const line of this.advice(text).split('\n')) this.#stderr.write(`${printable(line)}\n`);
   }
 
-  /** The text, with commands in back quotes written as the user starts them. */
+  /** Rewrites commands in backticks to match how the user invoked the program, such as `npx rollcall`. */
   advice(text: string): string {
     return text.replaceAll('`rollcall ', `\`${this.#programName} `);
   }
 }
 
-/** One document as a line, without its end. */
+/** Serializes a document as one line, without the newline. */
 export function jsonLine<N extends JsonDocumentName>(schema: N, fields: JsonFields<N>): string {
   return printableJson(JSON.stringify({ schema, ...fields }));
 }

@@ -6,7 +6,7 @@ export function troubleOf({ message, address }: ClientError): string {
   return address === undefined || what.includes(address) ? what : `${address}: ${what}`;
 }
 
-/** Printed if no answer came for a while. */
+/** Printed if no response arrived for a while. */
 export function noAnswerYet(error: ClientError): string {
   return `no answer yet: ${troubleOf(error)}; retrying`;
 }

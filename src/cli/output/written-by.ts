@@ -1,6 +1,6 @@
 import type { Header } from '../../client/types.ts';
 
-/** What a JSON document says of the answer to a write. */
+/** The JSON output fields taken from the header of a write response. */
 export function writtenBy({ clusterId, member, revision }: Header): Pick<Header, 'clusterId' | 'member' | 'revision'> {
   return { revision, member, clusterId };
 }

@@ -5,17 +5,17 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Watcher, WatchersListed } from '../../client/types.ts';
 
-/** Between two questions, at first and at most. */
+/** Initial and maximum poll interval. */
 const askMsMin = 100;
 const askMsMax = 1_000;
 
-/** A revision of a service that its watchers are to acknowledge. */
+/** A service revision that its watchers must acknowledge. */
 export interface Awaited {
   readonly namespace: string;
   readonly service: string;
   readonly revision: number;
   readonly timeoutMs: number;
-  /** Ends the waiting. */
+  /** Cancels the wait. */
   readonly signal: AbortSignal;
   /** Default: the system clock. */
   readonly clock?: Clock;
@@ -24,10 +24,10 @@ export interface Awaited {
 export type Behind = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
 
 /**
- * Waits until `isOver` says so of the watchers that have not acknowledged a revision, or the time is over.
+ * Polls the watchers that have not acknowledged a revision, until `isOver` returns true or the timeout expires.
  *
- * @returns Those that are still behind; undefined if no member has said who watches.
- * @throws ClientError if the members refuse the question.
+ * @returns The watchers that are still behind; undefined if no member responded.
+ * @throws ClientError if the members reject the request.
  */
 export async function watchersBehind(
   client: RollcallClient,

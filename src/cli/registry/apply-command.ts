@@ -100,7 +100,7 @@ async function refuseAsMembers(declared: readonly Declared[]): Promise<void> {
 
 const applyHint = 'correct the file; `rollcall check FILE` lists all mistakes, `rollcall apply --help` has an example';
 
-/** The first problems, as many as a screen takes. */
+/** Builds an error that lists at most one screenful of problems. */
 export function refusedFile({ problems }: FileError, hint: string): CliError {
   const shown = problems.slice(0, applyBounds.problemsShown).map(shownProblem);
   const rest = problems.length - shown.length;
@@ -109,7 +109,7 @@ export function refusedFile({ problems }: FileError, hint: string): CliError {
   return new CliError(exitCodes.usage, message, hint, { reason: 'INVALID_FIELD', field });
 }
 
-/** In the order declared, each batch as large as one call may be. */
+/** Splits the instances, in order, into batches that each fit one request. */
 export function batchesOf(declared: readonly Declared[]): Declared[][] {
   const batches: Declared[][] = [];
   let bytes = 0;
@@ -184,7 +184,7 @@ function outcomesOf(batch: readonly Declared[], { header, results }: BatchRegist
   });
 }
 
-/** Members name the item of the batch; the user needs the place in the file. */
+/** Translates the batch index in a server error into a file position. */
 function refusedBy(error: ClientError, batch: readonly Declared[]): CliError {
   const told = cliErrorOf(error);
   const [whole = '', index = '', field = ''] = /^items\[(\d+)\](?:\.instance)?\.?(.*)$/.exec(error.field ?? '') ?? [];

@@ -65,7 +65,7 @@ const checkKeys = z.strictObject(
   { error: 'write e.g. http:/healthz, or kind, path and others' },
 );
 
-/** A text, or its parts as keys. An error is about the form that was used. */
+/** Accepts a string or an equivalent mapping. Errors refer to the form that was used. */
 function textOrKeys<T>(
   textOf: (written: unknown) => string | undefined,
   parse: (text: string) => T,
@@ -96,7 +96,7 @@ const endpoint = textOrKeys<Endpoint>(
   endpointKeys,
 );
 
-/** `main: http://10.0.0.7:80` in a list is a group of one key. */
+/** YAML parses the list item `main: http://10.0.0.7:80` as a mapping with one key. */
 function pairAsText(written: unknown): string | undefined {
   const [pair, ...more] = Object.entries(Object(written) as object);
   const [name, value] = pair ?? [];
@@ -204,7 +204,7 @@ export function checkUnique(declared: readonly Declared[]): void {
   throw new FileError([{ file: first.file, line: 0, field: '', text: what }]);
 }
 
-/** Everything for which a member would refuse the instances. */
+/** Runs the server's validation on the instances locally. */
 export async function refusalsOf(declared: readonly Declared[]): Promise<FileProblem[]> {
   const { refusalOf } = await import('../../server/member-rules.ts');
   return declared.flatMap(({ instance, file, lineOf, path }): FileProblem[] => {
@@ -245,7 +245,7 @@ function instancesOf(document: YamlDocument, problems: FileProblem[]): RawInstan
   return [];
 }
 
-/** `discover` also prints what members say of an instance, such as its incarnation. */
+/** Drops the server-assigned fields that `discover` prints, such as the incarnation. */
 function declaredPart(found: unknown): unknown {
   if (typeof found !== 'object' || found === null) return found;
   return Object.fromEntries(Object.entries(found).filter(([field]) => instanceFields.includes(field)));
@@ -256,7 +256,7 @@ interface FieldProblem {
   readonly text: string;
 }
 
-/** @param quoted The message for a number, true or false where a text is needed. */
+/** @param quoted Builds the message for a number or boolean where a string is required. */
 function problemsOf(error: z.ZodError, raw: unknown, quoted: (path: Path) => string): FieldProblem[] {
   return error.issues.flatMap((issue): FieldProblem[] => {
     const path = issue.path.map((part) => (typeof part === 'number' ? part : String(part)));
@@ -284,7 +284,7 @@ function withNamespace(parsed: z.output<typeof instanceSchema>, namespace: strin
   return { namespace, ...given } as Declared['instance'];
 }
 
-/** What the client would refuse, with its place. */
+/** Runs the client's name validation, and returns the problems with their paths. */
 function namesWrong({ namespace, id }: Declared['instance']): FieldProblem[] {
   const checks: readonly (readonly [string, () => void])[] = [
     ['namespace', () => checkNamespace('', namespace)],

@@ -18,10 +18,10 @@ Examples:
 export function addCheckCommand(program: Command, io: CliIo, done: (exitCode: number) => void): void {
   program
     .command('check')
-    .summary('find mistakes in files')
+    .summary('validate configuration files')
     .description(
-      'Lists every mistake in files for serve, apply, gateway and sync, with its line and how to correct it. ' +
-        'Starts nothing and contacts no member. Exits with 2 if there is a mistake.',
+      'Lists every error in files for serve, apply, gateway and sync, with its line and how to correct it. ' +
+        'Starts nothing and contacts no member. Exits with 2 if there is an error.',
     )
     .argument('<file...>', 'files of any of these kinds, - for standard input')
     .addHelpText('after', examples)

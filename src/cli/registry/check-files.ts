@@ -15,7 +15,7 @@ type FileKind = 'member' | 'instances' | 'gateway' | 'sync';
 export interface Checked {
   /** Null if its keys do not identify a kind. */
   readonly kind: FileKind | null;
-  /** What the file has, for people. */
+  /** A human-readable summary of the file. */
   readonly content: string;
   readonly problems: readonly FileProblem[];
   readonly warnings: readonly FileProblem[];
@@ -24,7 +24,7 @@ export interface Checked {
 export interface Surroundings {
   readonly workingDirectory: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** For instances without one. */
+  /** Default namespace for instances. */
   readonly namespace: string;
 }
 
@@ -71,7 +71,7 @@ async function checkMember(text: string, file: string, surroundings: Surrounding
   const content = `configuration of member ${config.memberId}, data in ${config.dataDirectory}`;
   const { problems, warnings } = await checkCertificate(config, file);
   const { auditProblem, backupProblem, dataProblem } = await import('../../server/written-paths.ts');
-  // Not mistakes: the configuration may be for another machine or user.
+  // Only warnings: the configuration may be for another machine or user.
   const unwritten = [
     ['dataDirectory', dataProblem(config.dataDirectory)],
     ['audit.file', auditProblem(config.audit.file, config.dataDirectory)],

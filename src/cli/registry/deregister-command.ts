@@ -47,7 +47,7 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
         return;
       }
       const [[origin], { existed, header }] = await withAnswers(context, async (client) => {
-        // Ids of copies have it, and other instances need no further call.
+        // Ids of synced copies contain '@'. Other instances need no extra request.
         const origins = id.includes('@') ? await originsOf(client, request, { id }) : [];
         return [origins, await client.deregister(request)] as const;
       });

@@ -33,9 +33,9 @@ interface DrainFlags {
 export function addDrainCommand(program: Command, io: CliIo): void {
   const drain = program
     .command('drain <service>')
-    .summary('take instances out, so that nobody calls them')
+    .summary('take instances out of rotation')
     .description(
-      'Takes instances out: they stay registered and running, and nobody calls them any more. The drain also covers ' +
+      'Takes instances out of rotation: they stay registered and running, but get no calls. The drain also covers ' +
         'instances that register later. With --wait, returns when every watcher has acknowledged it, or names those ' +
         'that have not and exits with 7; the drain stays.',
     )
@@ -45,25 +45,25 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .option('--zone <name>', 'all instances in this zone', single)
     .option('--all', 'the whole service')
     .optionsGroup('How:')
-    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .option('--reason <text>', 'reason for the change, visible to all readers')
     .addOption(
-      new Option('--for <duration>', 'end it by itself after this time, e.g. 30m or 7d; default: until --undo')
+      new Option('--for <duration>', 'expire after this time, e.g. 30m or 7d; default: until --undo')
         .argParser(parseLongDuration)
         .conflicts('undo'),
     )
     .addOption(
-      durationOption('--wait <duration>', 'wait until every watcher knows, at most this long').conflicts('undo'),
+      durationOption('--wait <duration>', 'wait up to this long for all watchers to acknowledge').conflicts('undo'),
     )
     .option('--undo', 'end the drain')
     .addHelpText('after', examples)
     .action(async (service: string, flags: DrainFlags) => {
       const context = contextOf(drain, io);
-      const order: Order = { service, selector: selectorOf(flags), flags };
-      await withAnswers(context, (client) => (flags.undo === true ? end : begin)(client, context, order));
+      const request: DrainRequest = { service, selector: selectorOf(flags), flags };
+      await withAnswers(context, (client) => (flags.undo === true ? end : begin)(client, context, request));
     });
 }
 
-interface Order {
+interface DrainRequest {
   readonly service: string;
   readonly selector: DrainSelector;
   readonly flags: DrainFlags;
@@ -83,9 +83,9 @@ function selectorOf({ all, id, versionLabel: version, zone }: DrainFlags): Drain
   throw new CliError(exitCodes.usage, message, hint);
 }
 
-async function begin(client: RollcallClient, context: CliContext, order: Order): Promise<void> {
+async function begin(client: RollcallClient, context: CliContext, request: DrainRequest): Promise<void> {
   const { io, namespace, output } = context;
-  const { flags, selector, service } = order;
+  const { flags, selector, service } = request;
   const { for: ttlMs, reason, wait: timeoutMs } = flags;
   if (output.format === 'table') await tellCallers(client, context, service);
   const { header, instances } = await client.drain(service, { namespace, selector, reason, ttlMs });
@@ -93,7 +93,7 @@ async function begin(client: RollcallClient, context: CliContext, order: Order):
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
     await output.lines([`drained ${coveredText(service, selector)}: ${count}, revision ${revision}`]);
-    await tellRest(client, context, order, { instances, revision });
+    await tellRest(client, context, request, { instances, revision });
   }
   const signal = io.interrupted();
   const behind =
@@ -114,16 +114,16 @@ function knowAll({ silentMembers, watchers }: Behind): boolean {
   return watchers.length + silentMembers.length === 0;
 }
 
-/** Says if the drain covers nothing yet, or leaves nothing to call. */
+/** Reports if the drain covers nothing yet, or leaves nothing to call. */
 async function tellRest(
   client: RollcallClient,
   { namespace, output }: CliContext,
-  { selector, service }: Order,
+  { selector, service }: DrainRequest,
   { instances, revision }: { readonly instances: number; readonly revision: number },
 ): Promise<void> {
   if (instances === 0) {
     const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;
-    output.message(`nothing of that is registered now; the drain covers what registers later, until ${undo}`);
+    output.message(`no instance matches now; the drain covers what registers later, until ${undo}`);
     return;
   }
   const origins = await originsOf(client, { namespace, service }, selector);
@@ -135,12 +135,12 @@ async function tellRest(
     const { callable, registered } = await client.resolve(service, { namespace, limit: 1, minRevision: revision });
     output.message(`${callable} of ${registered} instances of ${service} can still be called`);
   } catch (error) {
-    // Whoever may drain need not be allowed to read.
+    // The caller may have permission to drain but not to read.
     if (!(error instanceof ClientError)) throw error;
   }
 }
 
-/** Watchers that are named; the rest are counted. */
+/** Maximum number of watchers listed by name. */
 const namedMax = 10;
 
 function notAcknowledged(
@@ -156,9 +156,9 @@ function notAcknowledged(
     ...named.map((each) => `  ${each}`),
     ...(watchers.length > namedMax ? [`  and ${watchers.length - namedMax} more`] : []),
     ...silentMembers.map((member) => `  those of member ${member}, which does not answer`),
-    ...(behind === undefined ? ['  no member has said who watches'] : []),
+    ...(behind === undefined ? ['  no member has reported its watchers'] : []),
   ];
-  const hint = `the drain stays; run the command again to go on waiting, or see \`rollcall explain ${service}\``;
+  const hint = `the drain stays; run the command again to keep waiting, or see \`rollcall explain ${service}\``;
   const facts = { reason: 'NOT_ACKNOWLEDGED' } as const;
   return new CliError(exitCodes.timeout, lines.join('\n'), hint, facts);
 }
@@ -166,7 +166,7 @@ function notAcknowledged(
 async function end(
   client: RollcallClient,
   { namespace, output }: CliContext,
-  { flags, selector, service }: Order,
+  { flags, selector, service }: DrainRequest,
 ): Promise<void> {
   const { reason } = flags;
   const { existed, header } = await client.undrain(service, { namespace, selector, reason });

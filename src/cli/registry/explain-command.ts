@@ -26,9 +26,9 @@ interface ExplainFlags extends ConsistencyFlags {
 export function addExplainCommand(program: Command, io: CliIo): void {
   const explain = program
     .command('explain <service>')
-    .summary('say which instances can be called, and why')
+    .summary('show which instances can be called, and why')
     .description(
-      'Says for each instance of a service whether it can be called, and why: its own status, drains by operators, ' +
+      'Shows for each instance of a service whether it can be called, and why: its own status, drains by operators, ' +
         'its last check, and the age of its lease. Those that cannot be called come first.',
     )
     .option('--id <id>', 'only this instance');
@@ -50,7 +50,7 @@ export function addExplainCommand(program: Command, io: CliIo): void {
     });
 }
 
-/** @param isUnknown The one instance that was asked for is not registered, which the error says. */
+/** @param isUnknown The requested instance is not registered. The caller reports that as an error. */
 async function show(
   { namespace, output }: CliContext,
   service: string,
@@ -78,7 +78,7 @@ function summaryOf(service: string, { degraded, instances }: Explained): string 
   const callable = instances.filter(({ instance }) => instance.callable).length;
   const summary = `${service}: ${callable} of ${instances.length} can be called`;
   if (!degraded) return summary;
-  return `${summary}; callers get those that only a failing check keeps out`;
+  return `${summary}; callers get those excluded only by a failing check`;
 }
 
 function tableOf(instances: readonly InstanceReport[], nowMs: number): string[] {
@@ -132,7 +132,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
   return `for a reason that this version does not know (${stateText(instance)})`;
 }
 
-/** How to end each drain. Those that cover none of these instances are explained here. */
+/** Shows how to undo each drain, with details for drains that cover none of the listed instances. */
 function drainLines(output: Output, service: string, { drains, instances }: Explained, nowMs: number): string[] {
   return drains.flatMap((drain) => {
     const { selector } = drain;

@@ -27,18 +27,18 @@ const fallbacks: PolicyKind = { noun: 'fallback', textOf: ({ fallback }) => fall
 export function addFallbackCommand(program: Command, io: CliIo): void {
   const command = program
     .command('fallback [service] [clusters...]')
-    .summary('call other clusters if too little is left here')
+    .summary('fail over to other clusters')
     .description(
       'Sends calls to the named clusters, in their order, while too few instances can be called here. The service ' +
         "'*' stands for all services of the namespace that have no fallback of their own. Without clusters, shows " +
-        'what is in force.',
+        'the current fallback.',
     )
     .option(
       '--at-least <number>',
-      'each instance that is missing to this number gives its part away; default 1',
+      'minimum of callable local instances; the share of each missing one fails over; default 1',
       (text) => parseInteger(text, 1),
     )
-    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .option('--reason <text>', 'reason for the change, visible to all readers')
     .addOption(new Option('--remove', 'remove the fallback').conflicts(['atLeast', 'history']))
     .addOption(new Option('--history', 'show the earlier fallbacks').conflicts(['atLeast', 'reason']))
     .addHelpText('after', examples)
@@ -70,7 +70,7 @@ function checkUsage(service: string | undefined, { length }: readonly string[], 
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall fallback web eu`');
   };
   if (service === undefined && (history ?? remove)) refuse('the service is missing');
-  if (length > 0 && (history ?? remove)) refuse(`clusters do not go with --${history ? 'history' : 'remove'}`);
+  if (length > 0 && (history ?? remove)) refuse(`clusters conflict with --${history ? 'history' : 'remove'}`);
   if (length === 0 && !remove && (reason ?? atLeast) !== undefined) refuse('the clusters are missing');
 }
 

@@ -6,7 +6,7 @@ import { collecting } from '../values.ts';
 type Status = Exclude<InstanceStatus, 'unrecognised'>;
 const statuses: readonly string[] = ['starting', 'up', 'draining', 'down'] satisfies readonly Status[];
 
-/** What a wanted instance says of itself. */
+/** Filters on the attributes that an instance registered. */
 export interface ContentFlags {
   readonly tag?: readonly string[];
   readonly meta?: readonly MetadataCondition[];

@@ -19,12 +19,12 @@ export function withHealthOptions(command: Command): Command {
         'machine need only answer, or ttl if the service reports itself; admin=http:/path checks the endpoint admin',
       parseHealth,
     )
-    .option('--health-host <name>', 'host name that these checks call the server by; default: its address')
-    .addOption(durationOption('--health-interval <duration>', 'time between two of these checks; default: 10s'))
-    .addOption(durationOption('--health-timeout <duration>', 'time limit for one of them; default: 2s'));
+    .option('--health-host <name>', 'host name that health checks send; default: the instance address')
+    .addOption(durationOption('--health-interval <duration>', 'time between health checks; default: 10s'))
+    .addOption(durationOption('--health-timeout <duration>', 'timeout of one health check; default: 2s'));
 }
 
-/** Empty if the members are not to check. */
+/** Returns an empty object without --health. */
 export function healthOf(flags: HealthFlags): { readonly check?: HealthCheck } {
   const { health, healthHost: host, healthInterval: intervalMs, healthTimeout: timeoutMs } = flags;
   if (health === undefined) {
@@ -44,7 +44,7 @@ export function parseHealth(text: string): HealthCheck {
   const check = checkOf(scheme, detail);
   if (check !== undefined) return endpoint === undefined ? check : { ...check, endpoint };
   const hint = /^(?:[^=]*=)?[a-z]+:\/\//.test(text) ? ' The members take host and port from the endpoint.' : '';
-  throw new InvalidArgumentError(`"${text}" is no check by the members; write e.g. tcp, http:/healthz or grpc.${hint}`);
+  throw new InvalidArgumentError(`"${text}" is not a health check; write e.g. tcp, http:/healthz or grpc.${hint}`);
 }
 
 function checkOf(scheme: string, detail: string | undefined): HealthCheck | undefined {

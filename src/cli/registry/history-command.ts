@@ -39,7 +39,7 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
     .summary('show who has changed a service')
     .description('Shows the last changes of a service, the latest first: who made them, when, from where and why.')
     .option('--id <id>', 'only changes of this instance')
-    .option('--limit <number>', 'at most so many changes', (text) => parseInteger(text, 1), limitDefault)
+    .option('--limit <number>', 'maximum number of changes', (text) => parseInteger(text, 1), limitDefault)
     .option('--before <revision>', 'only changes before this revision', (text) => parseInteger(text, 1))
     .option('--wide', wideText)
     .addHelpText('after', examples)

@@ -6,7 +6,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { type HealthFlags, healthOf } from './health-option.ts';
 import { collecting, parseInteger, parsePair } from '../values.ts';
 
-/** What `register` and `run` set for an instance, besides its id and endpoints. */
+/** Instance attributes that `register` and `run` set, besides id and endpoints. */
 export interface InstanceFlags extends HealthFlags {
   readonly tag?: readonly string[];
   readonly meta?: readonly (readonly [string, string])[];

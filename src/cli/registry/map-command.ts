@@ -27,8 +27,8 @@ export function addMapCommand(program: Command, io: CliIo): void {
     .command('map [service]')
     .summary('show who calls whom')
     .description(
-      'Shows which programs follow which services, in all namespaces. The client library and the gateway add the ' +
-        'rate, errors and time of their calls. With a service, shows only its callers and what it calls.',
+      'Shows which programs watch which services, in all namespaces. The client library and the gateway add the ' +
+        'rate, errors and latency of their calls. With a service, shows only its callers and what it calls.',
     )
     .addHelpText('after', examples)
     .action(async (service: string | undefined, _flags: object, command: Command) => {
@@ -38,19 +38,16 @@ export function addMapCommand(program: Command, io: CliIo): void {
       const { arrows, silentMembers, truncated } = map;
       if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
       if (arrows.length > 0) await output.columns(columns, arrows, false);
-      else
-        output.message(
-          `no program follows ${service ?? 'a service'}; the map lacks callers that only ask now and then`,
-        );
-      if (truncated) output.message('some arrows are left out; `rollcall map SERVICE` has all of one service');
+      else output.message(`no program watches ${service ?? 'a service'}; the map lacks callers that only poll`);
+      if (truncated) output.message('some edges are omitted; `rollcall map SERVICE` shows all for one service');
       for (const member of silentMembers) output.message(`member ${member} does not answer: its clients are missing`);
     });
 }
 
-/** Callers that are named before a drain; the rest are counted. */
+/** Maximum number of callers listed by name before a drain. */
 const namedMax = 10;
 
-/** Says who calls a service. Says nothing if the map cannot be read in time: a drain must not wait for it. */
+/** Prints the callers of a service. Prints nothing if the map request times out: it must not delay a drain. */
 export async function tellCallers(client: RollcallClient, context: CliContext, service: string): Promise<void> {
   const { namespace, output } = context;
   try {
@@ -62,7 +59,7 @@ export async function tellCallers(client: RollcallClient, context: CliContext, s
     const more = callers.length > namedMax ? ` and ${callers.length - namedMax} more` : '';
     if (callers.length > 0) output.message(`${service} is called by ${callers.slice(0, namedMax).join(', ')}${more}`);
   } catch (error) {
-    // The operator may lack the right to read, or the member may be too old for the map.
+    // The operator may lack permission to read, or the member may be too old for the map.
     if (!(error instanceof ClientError)) throw error;
   }
 }

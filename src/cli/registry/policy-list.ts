@@ -8,9 +8,9 @@ import { writtenBy } from '../output/written-by.ts';
 
 /** One kind of policy, as its command shows it. */
 export interface PolicyKind {
-  /** For people. */
+  /** Its name in messages. */
   readonly noun: string;
-  /** What a policy orders; '': it was removed. Undefined: it is of another kind. */
+  /** Formats a policy. Returns '' if it was removed, and undefined if it is of another kind. */
   readonly textOf: (policy: TrafficPolicy) => string | undefined;
 }
 
@@ -30,7 +30,7 @@ export async function showPolicies(
   await output.lines(tableLines(['SERVICE', noun.toUpperCase(), 'ORDERED'], rows));
 }
 
-/** Prints the answer to an order. @param what What is in force now; '': the policy was removed. */
+/** Prints the result of a policy change. @param what The new policy; '' if it was removed. */
 export async function showPolicySet(
   { namespace, output }: CliContext,
   { noun }: PolicyKind,

@@ -37,7 +37,7 @@ interface ReadFlags extends ConsistencyFlags, FilterFlags {
 
 export function withReadOptions(command: Command): Command {
   return command
-    .option('--stale', 'answer from one member alone, even without a leader; says how old it may be')
+    .option('--stale', 'read from a single member, even without a leader; reports the maximum age')
     .option('--min-revision <number>', 'wait until the member that answers has this revision', (text) =>
       parseInteger(text),
     );

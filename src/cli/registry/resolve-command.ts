@@ -33,14 +33,14 @@ export function addResolveCommand(program: Command, io: CliIo): void {
     .command('resolve <service>')
     .summary('print where to call a service')
     .description(
-      'Prints host:port of each instance that can be called, one a line, the best first. If all of them fail their ' +
+      'Prints host:port of each instance that can be called, one per line, the best first. If all of them fail their ' +
         'checks, prints those and says so. Exits with 3 if there is nothing to call.',
     )
     .option('--endpoint <name>', 'only endpoints with this name')
     .option('--protocol <name>', 'only endpoints with this protocol')
-    .option('--cluster <name>', 'in this other cluster; default: here, and by the fallback')
+    .option('--cluster <name>', 'resolve in this remote cluster; default: this cluster and its fallbacks')
     .option('--zone <name>', 'your own zone: its instances come first')
-    .option('--limit <number>', 'at most so many instances', (text) => parseInteger(text, 1))
+    .option('--limit <number>', 'maximum number of instances', (text) => parseInteger(text, 1))
     .option('--caller <text>', 'who you are: the same caller gets the same order');
   withContentOptions(withReadOptions(resolve).optionsGroup('Filters (all must match):'))
     .addHelpText('after', examples)
@@ -116,7 +116,7 @@ export async function nothingToCall(
   const all = await client.explain(service, { namespace, consistency, minRevision }).then(
     ({ instances }) => instances.map(({ instance }) => instance),
     (error: unknown) => {
-      // It would only have said more.
+      // The explanation only adds detail, so its failure is ignored.
       if (error instanceof ClientError) return undefined;
       throw error;
     },

@@ -30,22 +30,22 @@ interface RouteFlags {
 }
 
 const routes: PolicyKind = { noun: 'route', textOf: ({ route }) => route && shareWords(route).join(' ') };
-/** Watchers that are named; the rest are counted. */
+/** Maximum number of watchers listed by name. */
 const namedMax = 10;
 
 export function addRouteCommand(program: Command, io: CliIo): void {
   const route = program
     .command('route [service] [shares...]')
-    .summary('give versions a part of the calls')
+    .summary('split traffic between versions')
     .description(
-      'Gives each version of VERSION=PERCENT its part of the calls; all other versions share the rest. Replaces the ' +
+      'Gives each version in VERSION=PERCENT its share of the calls; all other versions share the rest. Replaces the ' +
         'route of the service, and prints what each version gets now. Without shares, shows the route; without a ' +
         'service, lists all routes.',
     )
-    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .option('--reason <text>', 'reason for the change, visible to all readers')
     .option(
       '--review <when>',
-      'report the route after this time or date, e.g. 2d or 2031-05-17; default 7d',
+      'report the route as overdue after this time or date, e.g. 2d or 2031-05-17; default 7d',
       parseReview,
     )
     .addOption(new Option('--remove', 'remove the route').conflicts(['review', 'history']))
@@ -70,7 +70,7 @@ function checkUsage(service: string | undefined, { length }: Route['shares'], fl
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10`');
   };
   if (service === undefined ? (history ?? remove) : service.includes('=')) refuse('the service is missing');
-  if (length > 0 && (history ?? remove)) refuse(`shares do not go with --${history ? 'history' : 'remove'}`);
+  if (length > 0 && (history ?? remove)) refuse(`shares conflict with --${history ? 'history' : 'remove'}`);
   if (length === 0 && !remove && (reason ?? review) !== undefined) refuse('the shares of the versions are missing');
 }
 
@@ -78,14 +78,14 @@ function shareOf(word: string): Route['shares'][number] {
   const [, version, percent] = /^(.+)=(\d{1,3})%?$/s.exec(word) ?? [];
   if (version !== undefined && Number(percent) <= 100) return { version, percent: Number(percent) };
   const hint = 'write VERSION=PERCENT with a whole number from 0 to 100, e.g. v2=10';
-  throw new CliError(exitCodes.usage, `"${word}" is no share of a version`, hint, { field: 'shares' });
+  throw new CliError(exitCodes.usage, `"${word}" is not a valid version share`, hint, { field: 'shares' });
 }
 
 function parseReview(text: string): number {
   const dateMs = /^\d{4}-\d\d-\d\d$/.test(text) ? Date.parse(text) - new SystemClock().wallMs() : undefined;
   const ms = dateMs ?? durationOf(text) ?? Number.NaN;
   if (ms >= 1_000) return Math.round(ms);
-  throw new InvalidArgumentError(`"${text}" is no time from now; write e.g. 12h, 7d, or a later day as YYYY-MM-DD.`);
+  throw new InvalidArgumentError(`"${text}" is not in the future; write e.g. 12h, 7d, or a later day as YYYY-MM-DD.`);
 }
 
 async function change(
@@ -101,7 +101,7 @@ async function change(
   try {
     await showRoute(client, context, service);
   } catch (error) {
-    // The order stands. Its author may lack the right to read.
+    // The route is set. The caller may just lack permission to read it.
     if (!(error instanceof ClientError)) throw error;
   }
 }
@@ -133,8 +133,7 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
   for (const { percent, share, version } of versions) {
     if (share === 0 && (percent ?? 0) > 0)
       output.message(`${version} has no callable instance: the others get its calls`);
-    if (share > 0 && percent === 0)
-      output.message(`${version} gets calls all the same: no other version can be called`);
+    if (share > 0 && percent === 0) output.message(`${version} gets calls anyway: no other version can be called`);
   }
   if (disobeying.length === 0) return;
   output.message(`${counted(disobeying.length, 'watcher')} may ignore the route, as older clients do:`);

@@ -29,14 +29,14 @@ export function addSecureCommand(program: Command, io: CliIo): void {
     .summary('make Envoy and xDS clients call with TLS')
     .description(
       'Names the secrets with which Envoy and proxyless gRPC clients call a service. The bootstrap of each caller ' +
-        'defines them: Rollcall holds no key of a service. Without options, shows what is in force.',
+        'defines them: Rollcall holds no key of a service. Without options, shows the current policy.',
     )
-    .option('--trust <secret>', 'the authority that has signed the certificates of the instances', single)
-    .option('--client-certificate <secret>', 'the certificate that callers show; default: none', single)
+    .option('--trust <secret>', 'the CA that signed the certificates of the instances', single)
+    .option('--client-certificate <secret>', 'the certificate that callers present; default: none', single)
     .option('--name <name>', 'DNS name or URI that an instance must have; repeat it for several', collecting(String))
-    .option('--reason <text>', 'reason for the change, shown to everybody who asks')
+    .option('--reason <text>', 'reason for the change, visible to all readers')
     .addOption(new Option('--remove', 'call without TLS again').conflicts(['trust', 'clientCertificate', 'name']))
-    .addOption(new Option('--history', 'show the earlier orders').conflicts(['trust', 'remove']))
+    .addOption(new Option('--history', 'show the earlier policies').conflicts(['trust', 'remove']))
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: SecureFlags) => {
       const context = contextOf(secure, io);
@@ -52,7 +52,7 @@ export function addSecureCommand(program: Command, io: CliIo): void {
         const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });
         await showPolicySet(context, secrets, { service, what: tls === null ? '' : tlsText(tls) }, set);
         if (tls === null || names !== undefined) return;
-        context.output.message(`without --name, every certificate of ${trust} passes for ${service}`);
+        context.output.message(`without --name, every certificate signed by ${trust} is accepted for ${service}`);
       });
     });
 }

@@ -21,7 +21,7 @@ interface TraceFlags {
   readonly path: string;
 }
 
-/** `explain` names all. */
+/** Maximum number of excluded instances shown; `explain` lists all. */
 const leftOutMax = 10;
 
 export function addTraceCommand(program: Command, io: CliIo): void {
@@ -29,12 +29,12 @@ export function addTraceCommand(program: Command, io: CliIo): void {
     .command('trace <service>')
     .summary('make one call, and show each step')
     .description(
-      'Calls one instance from this machine, with a GET or a health check of gRPC. Prints each step with its time, ' +
+      'Calls one instance from this machine, with a GET or a gRPC health check. Prints each step with its time, ' +
         'and says what to do if one fails. Exits with 3 if there is nothing to call, with 5 or 7 if the call fails.',
     )
     .option('--endpoint <name>', 'only endpoints with this name')
     .option('--from <zone/caller>', 'choose as for this zone and caller; each may be empty')
-    .option('--path <path>', 'of the GET', parsePath, '/')
+    .option('--path <path>', 'path of the GET request', parsePath, '/')
     .addHelpText('after', examples)
     .action(async (service: string, flags: TraceFlags) => {
       const context = contextOf(trace, io);
@@ -49,7 +49,7 @@ export function addTraceCommand(program: Command, io: CliIo): void {
 
 function parsePath(text: string): string {
   if (/^\/[!-~]*$/.test(text)) return text;
-  throw new InvalidArgumentError('Begin it with /, and write spaces and other letters with %.');
+  throw new InvalidArgumentError('The path must start with /; percent-encode spaces and non-ASCII characters.');
 }
 
 async function walk(
@@ -63,7 +63,7 @@ async function walk(
   const clock = new SystemClock();
   const [zone, ...caller] = from.split('/');
   const startMs = clock.monotonicMs();
-  // As programs ask: a member answers even if it has no leader.
+  // Use a stale read, as clients do: it works without a leader.
   const read = { namespace, consistency: 'stale' } as const;
   const answer = await client.resolve(service, { ...read, endpoint, zone, caller: caller.join('/'), limit: 1 });
   const [chosen] = answer.endpoints;
@@ -87,7 +87,7 @@ async function walk(
 }
 
 function answerText({ callable, degraded, header: { ageMs, member }, registered }: Resolved): string {
-  const rest = degraded ? '; callers get those that only a failing check keeps out' : '';
+  const rest = degraded ? '; callers get those excluded only by a failing check' : '';
   const age = ageMs < Number.MAX_SAFE_INTEGER ? `${formatAge(ageMs)} old` : 'of unknown age';
   return `member ${member}, ${age}: ${callable} of ${registered} can be called${rest}`;
 }

@@ -21,12 +21,12 @@ export interface TracedCallOptions {
   readonly clock: Clock;
   readonly service: string;
   readonly path: string;
-  /** Of each step. */
+  /** Timeout per step. */
   readonly timeoutMs: number;
 }
 
-/** The instance has answered, and the answer is the failure. */
-class Refusal extends Error {
+/** The instance responded with an error. */
+class ErrorResponse extends Error {
   readonly next: string;
 
   constructor(what: string, next: string) {
@@ -35,7 +35,7 @@ class Refusal extends Error {
   }
 }
 
-/** One call to one instance, step by step: a GET, a health check of gRPC, or only a connection. */
+/** One call to one instance, step by step: a GET, a gRPC health check, or only a connection. */
 export class TracedCall {
   readonly steps: Step[] = [];
   readonly #endpoint: ResolvedEndpoint;
@@ -88,7 +88,8 @@ export class TracedCall {
     try {
       note(true, await Promise.race([work(), limit]));
     } catch (error) {
-      const { next, what } = error instanceof Refusal ? { what: error.message, next: error.next } : callFailure(error);
+      const { next, what } =
+        error instanceof ErrorResponse ? { what: error.message, next: error.next } : callFailure(error);
       note(false, what);
       const message = `instance ${this.#endpoint.id} of ${service} at ${hostPort(this.#endpoint)}: ${what}`;
       throw new CliError(error === late ? exitCodes.timeout : exitCodes.unavailable, message, next, {
@@ -105,14 +106,14 @@ async function get(socket: Socket, host: string, path: string): Promise<string> 
   const [{ statusCode: status = 0, statusMessage }] = (await once(call.end(), 'response')) as [IncomingMessage];
   const text = `it answers GET with ${status} ${statusMessage?.slice(0, 80)}`;
   if (status < 400) return text;
-  throw new Refusal(text, nextAfter(status));
+  throw new ErrorResponse(text, nextAfter(status));
 }
 
 function nextAfter(status: number): string {
-  if (status === 401 || status === 403) return 'the way works; give the caller the credentials that the service wants';
-  if (status === 404 || status === 405) return 'the way works; name a path that the service has with --path';
+  if (status === 401 || status === 403) return 'it is reachable; give the caller the credentials that it requires';
+  if (status === 404 || status === 405) return 'it is reachable; name a path that the service has with --path';
   if ([413, 414, 431].includes(status)) return 'the call is too large; send less, or raise the limit of the service';
-  return 'the way works; look at the log of the instance';
+  return 'it is reachable; look at the log of the instance';
 }
 
 function checkHealth(socket: Socket, authority: string): Promise<string> {
@@ -122,12 +123,12 @@ function checkHealth(socket: Socket, authority: string): Promise<string> {
     const call = session.request({ ':method': 'POST', ':path': '/grpc.health.v1.Health/Check', ...type });
     let answer = Buffer.alloc(0);
     const finish = ({ 'grpc-status': status }: IncomingHttpHeaders): void => {
-      // After the five bytes of the frame: field 1 with the value 1, SERVING.
+      // After the five-byte frame header: field 1 with the value 1, SERVING.
       if (status === '0' && answer.subarray(5).toString('hex') === '0801') resolve('its health service says SERVING');
       else if (status === '12') resolve('it speaks gRPC, and has no health service');
       else if (status === undefined) return;
       const what = status === '0' ? 'does not say SERVING' : `answers with the status ${String(status).slice(0, 2)}`;
-      reject(new Refusal(`its health service ${what}`, nextAfter(0)));
+      reject(new ErrorResponse(`its health service ${what}`, nextAfter(0)));
     };
     call.on('data', (part: Buffer) => (answer = Buffer.concat([answer, part]).subarray(0, 16)));
     call.on('response', finish).on('trailers', finish);

@@ -6,7 +6,7 @@ export function isOutOfRanges(version: string): boolean {
   return numbers !== undefined && numbers.split('.').length !== 3;
 }
 
-/** Says so when such an instance is registered. */
+/** Warns at registration if no range can match the version. */
 export function noteVersion(output: Pick<Output, 'message'>, version: string | undefined): void {
   if (version === undefined || !isOutOfRanges(version)) return;
   output.message(`note: --version-range never finds version ${version}; write three numbers, such as 1.1.0`);

@@ -8,13 +8,13 @@ import { formatDuration } from '../values.ts';
 /** The exit codes of shells for a command that cannot be started. */
 const notExecutable = 126;
 const notFound = 127;
-/** Signals of the keyboard. A terminal sends them to all that runs in it. */
+/** Keyboard signals, which a terminal sends to the whole foreground process group. */
 const ofKeyboard: ReadonlySet<string> = new Set(['SIGINT', 'SIGQUIT']);
-/** Shells report the end by a signal as this plus its number. */
+/** Shells report death by a signal as this plus the signal number. */
 const signalBase = 128;
 /** Stopping a process with several threads takes a moment. */
 const stoppedMs = 50;
-/** What still runs this long after SIGKILL belongs to another user, or hangs in the kernel. */
+/** A process that still runs this long after SIGKILL belongs to another user, or hangs in the kernel. */
 const killedMs = 2_000;
 
 export interface ChildOptions {
@@ -22,21 +22,21 @@ export interface ChildOptions {
   readonly environment: NodeJS.ProcessEnv;
   /** Its standard input; undefined: it inherits ours. */
   readonly input?: string;
-  /** From the signal that is to end it to SIGKILL. */
+  /** Time between the stop signal and SIGKILL. */
   readonly graceMs: number;
   readonly warn: (text: string) => void;
 }
 
 /**
- * A command that was started here, with our standard output and error. It has its own process group, so that Ctrl-C in
- * a terminal reaches only this program, which passes it on once, when it is time. What the command starts belongs to
- * the group too, and a stop ends all of it: a signal often ends a script alone.
+ * A child process that inherits our standard output and error. It has its own process group, so Ctrl-C reaches only
+ * this program, which forwards it once, at the right time. Stopping it ends the whole group, including descendants: a
+ * signal to a script often leaves the script's children running.
  */
 export class ChildCommand {
   readonly #process: ChildProcess;
   readonly #options: ChildOptions;
   readonly name: string;
-  /** Resolves with its exit code, or with 128 plus the number of the signal that killed it. The group may go on. */
+  /** Resolves with its exit code, or with 128 plus the number of the signal that killed it. The group may live on. */
   readonly exited: Promise<number>;
   #stopped: Promise<number> | undefined;
   #rest: Promise<void> | undefined;
@@ -72,7 +72,7 @@ export class ChildCommand {
    */
   static check({ command, environment }: Pick<ChildOptions, 'command' | 'environment'>): void {
     const [file = '', ...args] = command;
-    // With the same arguments and variables, whose length the system limits.
+    // Pass the real arguments and environment, because the OS limits their size.
     const script = 'found=$(command -v -- "$0") || exit 127; case $found in */*) test -x "$found" || exit 126;; esac';
     const { error, status } = spawnSync('/bin/sh', ['-c', script, file, ...args], {
       env: environment,
@@ -103,28 +103,28 @@ export class ChildCommand {
   }
 
   /**
-   * Resolves as `exited`, and if the command was stopped or killed, only when its whole process group has ended. A
-   * command that ends by itself may have left a server in the background on purpose: that goes on.
+   * Like `exited`, but also waits for the whole process group if the command was stopped or killed. A command that
+   * exits by itself may have started a background server on purpose, which is left running.
    */
   async ended(): Promise<number> {
     const exitCode = await this.exited;
     if (this.#stopped !== undefined || this.#process.signalCode !== null) return this.#stopped ?? this.stop('SIGTERM');
     if (isGroupRunning(this.pid)) {
-      this.#options.warn(`${this.name} has ended, but not all that it started: this goes on in the background`);
+      this.#options.warn(`${this.name} has exited, but processes that it started still run in the background`);
     }
     this.#over();
     return exitCode;
   }
 
-  /** Signals of the keyboard go to the whole process group, as in a terminal. */
+  /** Keyboard signals go to the whole process group, as in a terminal. */
   signal(signal: NodeJS.Signals): void {
     if (ofKeyboard.has(signal)) this.#signalGroup(signal);
     else if (this.running) this.#process.kill(signal);
   }
 
   /**
-   * Sends a signal that means "read your settings again". It would end a command that does not know it, so it then goes
-   * to those processes of the group that do. Returns false if there is none.
+   * Sends a reload signal. It would kill a command that has no handler for it, so in that case it goes to the processes
+   * in the group that have one. Returns false if none does.
    */
   notify(signal: NodeJS.Signals): boolean {
     const listening = membersThat('handle', signal, this.pid);
@@ -140,7 +140,7 @@ export class ChildCommand {
   }
 
   /**
-   * Signals the command, and then what it leaves behind. After `graceMs`, kills all that still runs.
+   * Signals the command, and then the rest of its group. Sends SIGKILL after `graceMs`.
    *
    * @returns As `exited`, when the whole process group has ended.
    */
@@ -168,7 +168,7 @@ export class ChildCommand {
 
   async #endRest(signal: NodeJS.Signals): Promise<void> {
     if (this.#isOver) return;
-    // After Ctrl-C all have a signal, except those that a shell has put into the background: they ignore it.
+    // Ctrl-C has reached the whole group, but a shell's background jobs ignore it.
     const deaf = ofKeyboard.has(signal) ? membersThat('ignore', signal, this.pid) : undefined;
     for (const pid of deaf ?? [-this.pid]) send('SIGTERM', pid);
     await groupEnded(this.pid, () => performance.now() - this.#killedAtMs > killedMs);
@@ -198,7 +198,7 @@ export class ChildCommand {
   };
 }
 
-/** @throws CliError for what the system refuses at once, such as variables that are too long together. */
+/** @throws CliError if spawn fails synchronously, as with an oversized environment. */
 function spawned(file: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   try {
     return spawn(file, args, options);

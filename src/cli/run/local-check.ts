@@ -27,11 +27,11 @@ export function parseCheck(text: string): NetworkCheck {
   if (wellFormed && kind === 'grpc') return { kind, host, port, service };
   if (wellFormed && kind === 'tcp' && service === '') return { kind, host, port };
   throw new InvalidArgumentError(
-    `"${text}" is no check; write e.g. http://127.0.0.1:8080/healthz, tcp://127.0.0.1:5432 or grpc://127.0.0.1:50051.`,
+    `"${text}" is invalid; write e.g. http://127.0.0.1:8080/healthz, tcp://127.0.0.1:5432 or grpc://127.0.0.1:50051.`,
   );
 }
 
-/** What is checked, for people. */
+/** The target of the check, for messages. */
 export function targetOf(check: Check): string {
   if (check.kind === 'script') return check.text;
   return check.kind === 'http' ? check.url : formatAddress(check);
@@ -98,7 +98,7 @@ function checkTcp({ host, port }: { readonly host: string; readonly port: number
 /** SERVING of grpc.health.v1.HealthCheckResponse. */
 const serving = 1;
 
-/** Asks grpc.health.v1.Health, of which two fields are needed. */
+/** Calls grpc.health.v1.Health. Only two fields are needed, so they are encoded by hand. */
 function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): Promise<string | undefined> {
   const address = formatAddress(check);
   const client = new Client(address, credentials.createInsecure(), {

@@ -13,7 +13,7 @@ import { checkTtl, durationOption } from '../values.ts';
 
 const lockExamples = `
 The environment of CMD has the fencing token in ROLLCALL_FENCE, and the name of
-the lock in ROLLCALL_LOCK. What CMD changes should refuse a token that is
+the lock in ROLLCALL_LOCK. A protected resource should reject a token that is
 smaller than the greatest it has seen: see docs/locks.md.
 
 Examples:
@@ -27,7 +27,7 @@ Examples:
   rollcall locks deploy/
   rollcall locks --output json`;
 
-/** Below, the command would have no time to stop. */
+/** A shorter TTL would leave the command no time to stop. */
 const ttlMsMin = 5_000;
 
 interface LockFlags {
@@ -46,7 +46,7 @@ export function addLockCommands(
   const lock = program
     .command('lock <name>')
     .usage('<name> [options] -- <CMD> [ARGS...]')
-    .summary('run a command while no other holds the lock')
+    .summary('run a command while holding a lock')
     .description(
       'Waits for the lock, runs CMD, and releases the lock when CMD exits. If the lock cannot be kept, stops CMD ' +
         'before another process can get it. Passes signals on to CMD. Exits with the exit code of CMD, with 128 plus ' +
@@ -86,8 +86,8 @@ export function addLockCommands(
   withReadOptions(
     program
       .command('locks [prefix]')
-      .summary('list who holds which lock, and who waits')
-      .description('Lists the locks that are held, whose names start with the prefix, and the first that wait.'),
+      .summary('list locks with their holders and waiters')
+      .description('Lists the held locks whose names start with the prefix, and their first waiters.'),
   )
     .addHelpText('after', locksExamples)
     .action(async (prefix: string | undefined, flags: ConsistencyFlags, locks: Command) => {

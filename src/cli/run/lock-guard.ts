@@ -2,17 +2,17 @@ import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { send } from './process-group.ts';
 
-/** Times that differ by less are the same. */
+/** Deadlines closer than this count as equal. */
 const sameMs = 100;
 /**
- * `sleep` of some systems knows whole seconds only. The trap lets the shell collect its `sleep` before it ends:
- * otherwise process 1 has to, and not every container has one that does.
+ * On some systems `sleep` accepts only whole seconds. The trap lets the shell reap `sleep` before exiting: otherwise
+ * PID 1 would have to, and in some containers it does not.
  */
 const script = 'trap exit TERM; sleep "$0" && kill -s KILL -- "-$1"';
 
 /**
- * Kills a process group when its time is over, even if this program was killed or stands still by then: a shell of its
- * own waits for that, and another one takes its place each time there is more time.
+ * A watchdog that kills a process group at a deadline, even if this program has died or stalled. A separate shell waits
+ * for the deadline, and is replaced whenever the deadline is extended.
  */
 export class LockGuard {
   readonly #group: number;
@@ -23,7 +23,7 @@ export class LockGuard {
     this.#group = group;
   }
 
-  /** @param ms From now on. Without effect if there was as much time before. */
+  /** Extends the deadline to `ms` from now. Never shortens it. */
   allow(ms: number): void {
     const untilMs = performance.now() + ms;
     if (untilMs < this.#untilMs + sameMs) return;
@@ -37,7 +37,7 @@ export class LockGuard {
     end(former);
   }
 
-  /** The command has ended. */
+  /** Cancels the watchdog after the command has ended. */
   end(): void {
     end(this.#shell);
     this.#shell = undefined;
@@ -46,6 +46,6 @@ export class LockGuard {
 
 function end(shell: ChildProcess | undefined): void {
   if (shell?.pid === undefined || shell.exitCode !== null || shell.signalCode !== null) return;
-  // With its `sleep`.
+  // Signal the group, to end its `sleep` too.
   send('SIGTERM', -shell.pid);
 }

@@ -12,13 +12,13 @@ import { ownerText } from './lock-text.ts';
 import { troubleOf } from '../output/trouble.ts';
 import { formatDuration } from '../values.ts';
 
-/** What `rollcall lock` does with a command. Times in ms. */
+/** The options of `rollcall lock`. Times in ms. */
 export interface LockPlan {
   readonly name: string;
   readonly command: readonly string[];
   readonly reason: string;
   readonly ttlMs: number;
-  /** Undefined: as long as it takes. */
+  /** Undefined: wait indefinitely. */
   readonly waitMs: number | undefined;
   /** From the signal to SIGKILL. */
   readonly graceMs: number;
@@ -26,9 +26,9 @@ export interface LockPlan {
   readonly quiet: boolean;
 }
 
-/** Of the time that a lost lock is still certain, how much the command has to end by itself. */
+/** The fraction of a lost lock's remaining lease time that the command gets to exit gracefully. */
 const lastShare = 0.7;
-/** The guard kills the command so long before the lease can end. */
+/** The guard kills the command this long before the lease can expire. */
 const guardMs = 500;
 
 /** Runs one command while it holds a lock. */
@@ -63,11 +63,11 @@ export class LockRunner {
     }
   }
 
-  /** Undefined: a signal has ended the waiting. */
+  /** Returns undefined if a signal interrupted the wait. */
   async #lock(): Promise<Lock | undefined> {
     const { name, reason, ttlMs, waitMs } = this.#plan;
     const { namespace } = this.#context;
-    const timer = clockOf(this.#context).setTimer(silentMs, () => void this.#tellHolder());
+    const timer = clockOf(this.#context).setTimer(silentMs, () => void this.#reportHolder());
     const limit = waitMs === undefined ? {} : { waitMs };
     try {
       return await this.#client.lock(name, { namespace, reason, ttlMs, signal: this.#interrupted.signal, ...limit });
@@ -116,7 +116,7 @@ export class LockRunner {
     throw new CliError(exitCodes.conflict, message, hint, { reason: 'UNKNOWN_LEASE', code: 'ABORTED' });
   }
 
-  /** The next holder may begin soon. */
+  /** Stops the command after the lock is lost, before the next holder can start. */
   #stopWithout(child: ChildCommand, lock: Lock): void {
     this.#isStopping = true;
     const leftMs = Math.min(this.#plan.graceMs, lock.remainingMs * lastShare);
@@ -154,14 +154,14 @@ export class LockRunner {
     }
   }
 
-  /** Says for whom it waits. */
-  async #tellHolder(): Promise<void> {
+  /** Prints who holds the lock. */
+  async #reportHolder(): Promise<void> {
     const { name } = this.#plan;
     const { namespace } = this.#context;
     const listed = await this.#client.listLocks({ namespace, prefix: name }).catch(() => undefined);
     const lock = listed?.locks.find((each) => each.name === name);
     if (lock === undefined || this.#child !== undefined) return;
-    this.#notice(`waiting for ${name}, which ${ownerText(lock.holder)} has`);
+    this.#notice(`waiting for ${name}, held by ${ownerText(lock.holder)}`);
   }
 
   #notice(text: string): void {

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Between two looks at a group that is to end, at first and at most. */
+/** Initial and maximum poll interval while waiting for a group to exit. */
 const lookMsMin = 10;
 const lookMsMax = 500;
 
@@ -28,10 +28,10 @@ export function isGroupRunning(group: number): boolean {
   return send(0, -group) && membersOf(group)?.length !== 0;
 }
 
-/** Some programs block a signal and then read it like a file. */
+/** A blocked signal counts as handled, because some programs read it through signalfd. */
 const signalMasks = { handle: /^Sig(?:Blk|Cgt):\s*(\w+)/gm, ignore: /^SigIgn:\s*(\w+)/gm } as const;
 
-/** The processes of the group that do this with the signal. Undefined where the system does not tell. */
+/** The processes in the group that handle or ignore the signal. Undefined if the OS does not expose that. */
 export function membersThat(
   what: keyof typeof signalMasks,
   signal: NodeJS.Signals,
@@ -45,8 +45,8 @@ export function membersThat(
 }
 
 /**
- * The running processes of the group; undefined where there is no /proc. A zombie does not run: in a container, nobody
- * may ever collect it.
+ * The running processes in the group; undefined without /proc. Excludes zombies, which may never be reaped in a
+ * container.
  */
 function membersOf(group: number): number[] | undefined {
   if (process.platform !== 'linux') return undefined;

@@ -79,7 +79,7 @@ export function addRunCommand(
     .summary('run a command and register it while it is ready')
     .description(
       'Starts CMD, registers it once it listens or its check passes, keeps it registered, and deregisters it when ' +
-        'CMD exits. On SIGTERM and SIGINT, takes the instance out, waits until its callers know, deregisters it, and ' +
+        'CMD exits. On SIGTERM and SIGINT, drains the instance, waits until its callers know, deregisters it, and ' +
         'then signals CMD; other signals only go to CMD. ' +
         'Exits with the exit code of CMD, or with 128 plus the number of the signal that killed CMD.',
     )
@@ -99,7 +99,7 @@ export function addRunCommand(
     )
     .option(
       '--port-env <name>',
-      'find a free port, pass it to CMD in this variable, and replace {port} by it',
+      'find a free port, pass it to CMD in this variable, and replace {port} with it',
       variableName,
     );
   withInstanceOptions(run);
@@ -144,11 +144,11 @@ function addReadinessOptions(run: Command): void {
     .addOption(
       new Option(
         '--check-command <command>',
-        'the same with a command for the shell, which passes if it exits with 0; it has the environment of CMD',
+        'like --check, with a shell command, which passes if it exits with 0; it has the environment of CMD',
       ).conflicts('check'),
     )
     .addOption(durationOption('--check-interval <duration>', 'time between checks', 5_000))
-    .addOption(durationOption('--check-timeout <duration>', 'time limit for one check', 2_000))
+    .addOption(durationOption('--check-timeout <duration>', 'timeout of one check', 2_000))
     .option(
       '--check-failures <number>',
       'failures in a row until the instance is down',
@@ -202,7 +202,7 @@ function configPlanOf(instance: string, service: string, flags: RunFlags, { io }
   };
 }
 
-/** The mark is replaced later. The rest is checked now, so that an error names its option. */
+/** Validates now, so that an error names its option. The port placeholder is replaced later. */
 function endpointText(text: string): string {
   parseEndpoint(text.replaceAll(portMark, '1'));
   return text;
@@ -215,7 +215,7 @@ function checkText(text: string): string {
 
 function variableName(text: string): string {
   if (/^[A-Za-z_][A-Za-z0-9_]*$/.test(text)) return text;
-  throw new InvalidArgumentError(`"${text}" is not a valid name of a variable; write e.g. PORT.`);
+  throw new InvalidArgumentError(`"${text}" is not a valid variable name; write e.g. PORT.`);
 }
 
 async function planOf(
@@ -270,7 +270,7 @@ function checkOf({ check, checkCommand }: RunFlags, port: string, environment: N
 
 function runInstanceOf(service: string, flags: RunFlags, port: string, { namespace }: CliContext): InstanceInput {
   const endpoints = flags.endpoint.map((text) => parseEndpoint(text.replaceAll(portMark, port)));
-  // The same after a restart, so that the new process replaces the old one, but different for two on one host.
+  // The default id is stable across restarts, so a new process replaces the old one, and unique on a host.
   const id = flags.id ?? `${hostname()}-${endpoints[0]?.port}`;
   return instanceOf({ namespace, service, id }, endpoints, flags);
 }

@@ -17,9 +17,9 @@ export interface ConfigPlan {
   readonly instance: string;
   /** Ends in a slash. */
   readonly prefix: string;
-  /** Undefined: as variables. */
+  /** Undefined: pass the settings as environment variables. */
   readonly directory: string | undefined;
-  /** Undefined: the command learns nothing of a change. */
+  /** Undefined: the command is not notified of changes. */
   readonly onChange: 'restart' | PassedSignal | undefined;
   /** Variables that `run` sets itself. */
   readonly reserved: readonly string[];
@@ -28,18 +28,18 @@ export interface ConfigPlan {
 /** The command that gets the settings. */
 export interface Configured {
   readonly ended: AbortSignal;
-  /** Tells it that its settings have changed. Returns false if it does not handle the signal, which would end it. */
+  /** Signals a settings change. Returns false if the command has no handler, so the signal would kill it. */
   notify(signal: PassedSignal): boolean;
-  /** Runs the command again with other settings. If it does not get ready, runs it with the former ones. */
+  /** Restarts the command with new settings, and rolls back if it does not become ready. */
   restart(change: Change): Promise<void>;
   tell(text: string): void;
 }
 
 /** One change of the settings. */
 export interface Change {
-  /** Puts the next settings where the command reads them. @throws CliError if that fails: the former ones are there. */
+  /** Installs the new settings. @throws CliError on failure, leaving the previous settings in place. */
   readonly apply: () => Variables;
-  /** Puts the former ones there again. */
+  /** Restores the previous settings. */
   readonly revert: () => Variables;
   /** The settings have changed again. */
   readonly isOutdated: () => boolean;
@@ -47,11 +47,11 @@ export interface Change {
 
 export type Variables = Readonly<Record<string, string>>;
 
-/** Several changes in a row lead to one restart. */
+/** Debounce delay, so that a burst of changes causes one restart. */
 const settleMs = 1_000;
 const retryMs = 1_000;
 
-/** The settings of one command: those of its start, and each change while it runs. */
+/** Supplies a command with its initial settings and with later changes. */
 export class RunConfig {
   readonly #plan: ConfigPlan;
   readonly #clock: Clock;
@@ -59,14 +59,14 @@ export class RunConfig {
   readonly #namespace: string;
   readonly #closed = new AbortController();
   readonly #changes: AsyncIterator<{ readonly entries: ReadonlyMap<string, ConfigEntry> }>;
-  /** What the command has. */
+  /** The settings that the command has now. */
   #present: Settings = new Map();
   #latest: Settings = new Map();
-  /** What it was given last, also if it could not work with that. */
+  /** The settings that were tried last, even if they failed. */
   #tried: Settings = new Map();
   #wake: (() => void) | undefined;
 
-  /** Resolves when the first settings are there, however long that takes. @throws CliError if they cannot be used. */
+  /** Waits indefinitely for the initial settings. @throws CliError if they are unusable. */
   static async open(plan: ConfigPlan, context: CliContext, client: RollcallClient): Promise<RunConfig> {
     const { output } = context;
     const clock = clockOf(context);
@@ -78,7 +78,7 @@ export class RunConfig {
       output.message(`rollcall: the command waits for its settings: ${noAnswerYet(error)}`);
     });
     await config.#read();
-    // From here on, the command goes on with what it has.
+    // Later outages are not reported: the command keeps its current settings.
     isTold = true;
     if (config.#latest.size === 0) output.message(`rollcall: there is no key that begins with ${plan.prefix}`);
     config.#apply(config.#latest);
@@ -100,16 +100,16 @@ export class RunConfig {
     this.#changes = client.config.watch({ namespace, prefix: plan.prefix, signal, onInterrupted });
   }
 
-  /** For the command as it starts. */
+  /** The environment variables to start the command with. */
   get variables(): Variables {
     return this.#variablesOf(this.#present);
   }
 
-  /** Tells the command of changes until it has ended. */
+  /** Notifies the command of changes until it has ended. */
   async follow(command: Configured): Promise<void> {
     command.ended.addEventListener('abort', () => this.close());
     if (command.ended.aborted) this.close();
-    await Promise.all([this.#readAll(command), this.#tellAll(command)]);
+    await Promise.all([this.#readAll(command), this.#notifyAll(command)]);
   }
 
   close(): void {
@@ -122,7 +122,7 @@ export class RunConfig {
       while (await this.#read()) this.#wake?.();
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      command.tell(`its settings can no longer be followed: ${troubleOf(error)}`);
+      command.tell(`its settings can no longer be watched: ${troubleOf(error)}`);
     }
   }
 
@@ -133,7 +133,7 @@ export class RunConfig {
     return true;
   }
 
-  async #tellAll(command: Configured): Promise<void> {
+  async #notifyAll(command: Configured): Promise<void> {
     const { signal } = this.#closed;
     while (!signal.aborted) {
       const isOld = isSame(this.#latest, this.#present) || this.#latest === this.#tried;
@@ -146,7 +146,7 @@ export class RunConfig {
       await pause(this.#clock, settleMs, signal);
       if (signal.aborted) return;
       try {
-        await this.#tell(command);
+        await this.#notify(command);
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
         command.tell(`it keeps its former settings: ${error.message}`);
@@ -154,7 +154,7 @@ export class RunConfig {
     }
   }
 
-  async #tell(command: Configured): Promise<void> {
+  async #notify(command: Configured): Promise<void> {
     const { onChange } = this.#plan;
     if (onChange !== 'restart') {
       this.#tried = this.#latest;
@@ -167,7 +167,7 @@ export class RunConfig {
       }
       return;
     }
-    // Before the others of the service are stopped as well.
+    // Take the lock first, so that instances of the service never stop together.
     const lock = await this.#turn(command);
     try {
       const [latest, former] = [this.#latest, this.#present];
@@ -219,7 +219,7 @@ export class RunConfig {
     return variables;
   }
 
-  /** As far as the directory can be written: the command goes on in any case. */
+  /** Best effort: the command continues even if the directory cannot be written. */
   #revert(former: Settings): Variables {
     const { directory } = this.#plan;
     this.#present = former;

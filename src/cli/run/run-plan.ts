@@ -1,11 +1,11 @@
 import type { InstanceInput } from '../../client/types.ts';
 import type { Check } from './local-check.ts';
 
-/** What `rollcall run` does with a command. Times in ms. */
+/** The options of `rollcall run`. Times in ms. */
 export interface RunPlan {
   readonly command: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
-  /** The same without the settings of the registry. */
+  /** The environment without the variables from --with-config. */
   readonly ownEnvironment: NodeJS.ProcessEnv;
   readonly instance: InstanceInput;
   readonly ttlMs: number;
@@ -15,11 +15,11 @@ export interface RunPlan {
   readonly health: Check | undefined;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** In a row, until the instance is down. */
+  /** Consecutive failures that mark the instance down. */
   readonly checkFailures: number;
-  /** How long it may take to get ready; undefined: as long as it runs. */
+  /** Readiness timeout; undefined: none. */
   readonly startTimeoutMs: number | undefined;
-  /** How long its watchers may delay the stop, until all know that it leaves; undefined: not at all. */
+  /** Maximum wait for watchers to acknowledge the drain before stopping; undefined: do not drain. */
   readonly drainMs: number | undefined;
   /** From the signal to SIGKILL. */
   readonly graceMs: number;
@@ -37,19 +37,19 @@ export function withVariables(plan: RunPlan, variables: Readonly<Record<string, 
 }
 
 export const runTimes = {
-  /** How long the first look at the port may delay the start of the command. */
+  /** Timeout of the port probe before the command starts. */
   lookBeforeMs: 200,
-  /** How long the command has to fail if something answered before it ran. */
+  /** If the port was already in use, how long to wait for the command to fail before registering it. */
   settleMs: 3_000,
-  /** Between two looks at whether the command is ready, at first. */
+  /** Initial interval between readiness checks. */
   readyIntervalMs: 200,
   /** After this long, the check is called at its usual interval. */
   readyQuickMs: 5_000,
   /** After this long, a message says that the command is not ready. */
   readyTellMs: 10_000,
-  /** Between two attempts to start a command that ran before. */
+  /** Delay between restart attempts. */
   startAgainMs: 1_000,
-  /** How long the command goes on after nobody finds it any more: somebody may just have, and not have called yet. */
+  /** How long the command keeps running after the drain, for callers that have just resolved it. */
   lingerMs: 1_000,
   /** How long a change in the registry may delay the signal to the command. */
   leaveMs: 3_000,

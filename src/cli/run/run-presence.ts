@@ -9,16 +9,16 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 
 export interface PresenceListener {
   readonly onRegistered: (registered: SessionRegistered, sessionId: number) => void;
-  /** As `leave` asked. */
+  /** Called when `leave` has deregistered the instance. */
   readonly onDeregistered: () => void;
-  /** No member answers, not only one of them. Called once, until `onBack`. */
+  /** Called once per outage, when no member responds at all. `onBack` ends the outage. */
   readonly onAway: (error: ClientError) => void;
   readonly onBack: () => void;
-  /** The registry had lost it: by an outage longer than its time to live, or together with all its data. */
+  /** The instance was registered again, after an outage longer than its TTL or the loss of all registry data. */
   readonly onRestored: () => void;
   /** Another process has the id, or another client removed the instance: it is not registered again. */
   readonly onLost: (lost: LostInstance) => void;
-  /** The members refuse it, and a retry would not help. */
+  /** The members rejected the instance with a non-retryable error. */
   readonly onRefused: (error: ClientError) => void;
 }
 
@@ -28,7 +28,7 @@ export interface PresenceOptions {
   readonly clock?: Clock;
   readonly instance: InstanceInput;
   readonly ttlMs: number;
-  /** How long the first registration may take until it counts as refused; undefined: however long it takes. */
+  /** Timeout of the first registration, after which it counts as rejected; undefined: none. */
   readonly joinTimeoutMs?: number;
   readonly listener: PresenceListener;
 }
@@ -52,10 +52,10 @@ export function lostError(lost: LostInstance): CliError {
 const awayMs = 1_500;
 /** How often to check whether the registry answers again. */
 const lookMs = 200;
-/** How long to wait before a retry if the member does not say. */
+/** Retry delay if the member specifies none. */
 const retryMs = 1_000;
 
-/** One instance in the registry, for as long as its process wants to be there. */
+/** Keeps one instance registered until its process leaves. */
 export class Presence {
   readonly #clock: Clock;
   readonly #client: RollcallClient;
@@ -65,11 +65,11 @@ export class Presence {
   #instance: InstanceInput;
   #session: Session | undefined;
   /** Runs from the first failure until a renewal was acknowledged. */
-  #lookTimer: Timer | undefined;
+  #pollTimer: Timer | undefined;
   #away = false;
-  /** The last failure: a stream that ends does not know yet why no other can be opened. */
+  /** The latest error. The first one, from the broken stream, does not explain why reconnecting fails. */
   #latest: ClientError | undefined;
-  /** Lost, refused or leaving. */
+  /** Lost, rejected or leaving. */
   #over = false;
   #registered = false;
   /** The members do not have the content of `#instance` yet. */
@@ -86,7 +86,7 @@ export class Presence {
     this.#listener = listener;
   }
 
-  /** The instance was lost or refused, or has left: it will not be registered again. */
+  /** The instance was lost or rejected, or has left: it will not be registered again. */
   get over(): boolean {
     return this.#over;
   }
@@ -103,11 +103,11 @@ export class Presence {
         if (instances > 0) this.#listener.onRestored();
       },
       onEnded: (error) => {
-        if (error !== undefined) this.#refused(error);
+        if (error !== undefined) this.#rejected(error);
       },
     }));
     const timeoutMs = this.#joinTimeoutMs;
-    const registered = await this.#insist(() => {
+    const registered = await this.#retry(() => {
       this.#stale = false;
       return session.register(this.#instance, timeoutMs === undefined ? {} : { timeoutMs });
     });
@@ -127,8 +127,8 @@ export class Presence {
   }
 
   /**
-   * Says that it is about to stop, so that nobody calls it any more. Returns the revision of that; undefined if the
-   * instance is not registered, or the registry does not answer.
+   * Marks the instance as draining, so that it gets no more calls. Returns the revision of that change; undefined if
+   * the instance is not registered, or the registry does not respond.
    */
   async drain(timeoutMs: number): Promise<number | undefined> {
     if (this.#over || !this.#registered || this.#away) return undefined;
@@ -147,7 +147,7 @@ export class Presence {
     const session = this.#session;
     if (this.#over || session === undefined) return this.#end();
     this.#end();
-    // After a registration that is still in progress, and before the session closes.
+    // This is queued after any registration in flight, and before the session closes.
     session.deregister(this.#instance, { reason }).catch(() => {});
     try {
       await session.close({ timeoutMs });
@@ -167,7 +167,7 @@ export class Presence {
 
   #end(): undefined {
     this.#over = true;
-    this.#lookTimer?.cancel();
+    this.#pollTimer?.cancel();
     this.#leaving.abort();
   }
 
@@ -177,13 +177,13 @@ export class Presence {
     this.#updating = true;
     while (this.#stale && !this.#over) {
       this.#stale = false;
-      await this.#insist(async () => this.#session?.update(this.#instance));
+      await this.#retry(async () => this.#session?.update(this.#instance));
     }
     this.#updating = false;
   }
 
-  /** Retries as long as it may succeed later. Undefined if it is over, or was refused and reported. */
-  async #insist<R>(call: () => Promise<R>): Promise<R | undefined> {
+  /** Retries on retryable errors. Returns undefined once `over` is set, or after reporting a rejection. */
+  async #retry<R>(call: () => Promise<R>): Promise<R | undefined> {
     while (!this.#over) {
       try {
         return await call();
@@ -193,7 +193,7 @@ export class Presence {
         const gone = error.reason === 'SUPERSEDED' || error.reason === 'UNKNOWN_INSTANCE';
         if (gone && this.#registered) return undefined;
         if (!error.retryable || (this.#joinTimeoutMs !== undefined && !this.#registered)) {
-          this.#refused(error);
+          this.#rejected(error);
           return undefined;
         }
         this.#trouble(error);
@@ -205,7 +205,7 @@ export class Presence {
 
   #trouble(error: ClientError): void {
     this.#latest = error;
-    if (this.#lookTimer !== undefined || this.#over) return;
+    if (this.#pollTimer !== undefined || this.#over) return;
     const sinceMs = this.#clock.monotonicMs();
     const look = (): void => {
       if (this.#confirmedMs > sinceMs) {
@@ -214,14 +214,14 @@ export class Presence {
       }
       if (!this.#away) this.#listener.onAway(this.#latest ?? error);
       this.#away = true;
-      this.#lookTimer = this.#clock.setTimer(lookMs, look);
+      this.#pollTimer = this.#clock.setTimer(lookMs, look);
     };
-    this.#lookTimer = this.#clock.setTimer(awayMs, look);
+    this.#pollTimer = this.#clock.setTimer(awayMs, look);
   }
 
   #back(): void {
-    this.#lookTimer?.cancel();
-    this.#lookTimer = undefined;
+    this.#pollTimer?.cancel();
+    this.#pollTimer = undefined;
     if (this.#away && !this.#over) this.#listener.onBack();
     this.#away = false;
   }
@@ -237,12 +237,12 @@ export class Presence {
   #lost(lost: LostInstance): void {
     if (this.#over) return;
     this.#end();
-    // It holds nothing any more.
+    // The session has no instances left.
     this.#session?.close().catch(() => {});
     this.#listener.onLost(lost);
   }
 
-  #refused(error: ClientError): void {
+  #rejected(error: ClientError): void {
     if (this.#over) return;
     this.abandon();
     this.#listener.onRefused(error);

@@ -15,13 +15,13 @@ import { isSchemaKey } from '../../client/config/schema-check.ts';
 import { isText } from '../config/config-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
-/** Values by the names of their keys without the prefix. */
+/** Values by key name, without the prefix. */
 export type Settings = ReadonlyMap<string, Uint8Array>;
 
-/** Linux takes no longer `NAME=value`. */
+/** Linux's size limit for one `NAME=value`. */
 const variableBytesMax = 128 * 1024 - 1;
 
-/** The names of all files that were written, so that the next start removes those of keys that are gone. */
+/** A manifest of the written files, so that the next start can remove the files of deleted keys. */
 const listName = '.rollcall-files.json';
 
 /** @param instance The id of the instance that gets them. */
@@ -42,9 +42,9 @@ export function isSame(settings: Settings, other: Settings): boolean {
 }
 
 /**
- * `db/url` as DB_URL.
+ * Converts settings to environment variables: `db/url` becomes DB_URL.
  *
- * @param reserved What `run` sets itself.
+ * @param reserved Variables that `run` sets itself.
  * @throws CliError if a key cannot be a variable.
  */
 export function variablesOf(settings: Settings, reserved: readonly string[]): Readonly<Record<string, string>> {
@@ -54,9 +54,9 @@ export function variablesOf(settings: Settings, reserved: readonly string[]): Re
     const name = key.toUpperCase().replace(/[^A-Z0-9]/g, '_');
     const other = names.get(name);
     if (other !== undefined) throw wrongKey(key, `and ${other} would both be $${name}`);
-    if (/^\d/.test(name)) throw wrongKey(key, 'begins with a digit, as no variable may');
+    if (/^\d/.test(name)) throw wrongKey(key, 'begins with a digit, which is invalid in a variable name');
     if (reserved.includes(name)) throw wrongKey(key, `would replace $${name}, which this command sets`);
-    if (!isText(value)) throw wrongKey(key, 'is no text');
+    if (!isText(value)) throw wrongKey(key, 'has a binary value');
     if (name.length + 1 + value.length > variableBytesMax) throw wrongKey(key, 'is too long for a variable');
     names.set(name, key);
     variables[name] = Buffer.from(value).toString();
@@ -65,13 +65,13 @@ export function variablesOf(settings: Settings, reserved: readonly string[]): Re
 }
 
 /**
- * Makes the files of a directory those of the settings: `db/url` is the file `url` in `db`. Each changes in one step.
+ * Mirrors the settings into a directory: `db/url` is the file `url` in `db`. Each file is replaced atomically.
  *
  * @throws CliError if a key cannot be a file, or if the directory cannot be written.
  */
 export function writeSettings(directory: string, settings: Settings): void {
   for (const name of settings.keys()) {
-    if (!isFileName(name)) throw wrongKey(name, 'is no name of a file');
+    if (!isFileName(name)) throw wrongKey(name, 'is not a valid file name');
     const blocked = directoriesOf(name).find((each) => settings.has(each));
     if (blocked !== undefined) throw wrongKey(name, `needs a directory, but ${blocked} is a file`);
   }
@@ -79,7 +79,7 @@ export function writeSettings(directory: string, settings: Settings): void {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const list = join(directory, listName);
     const gone = listedIn(list).filter((name) => !settings.has(name));
-    // Before the files: whatever stops this program, none is forgotten.
+    // Write the manifest first, so that a crash leaves no untracked files.
     replaceFile(list, JSON.stringify([...new Set([...settings.keys(), ...gone])]));
     for (const name of gone) remove(directory, name);
     for (const [name, value] of settings) {
@@ -99,7 +99,7 @@ function isFileName(name: string): boolean {
   return !name.split('/').some((part) => ['', '.', '..', listName].includes(part));
 }
 
-/** Of `a/b/c`: `a/b` and `a`. */
+/** The ancestors of a path: `a/b` and `a` for `a/b/c`. */
 function directoriesOf(name: string): string[] {
   const parts = name.split('/').slice(0, -1);
   return parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));
@@ -112,12 +112,12 @@ function listedIn(list: string): string[] {
     if (!Array.isArray(names)) return [];
     return names.filter((name: unknown): name is string => typeof name === 'string' && isFileName(name));
   } catch {
-    // Somebody else has written it.
+    // Ignore a manifest that this program did not write.
     return [];
   }
 }
 
-/** With the directories that are empty then: a key may now have the name of one. */
+/** Also removes parent directories that become empty, since a new key may need such a name. */
 function remove(directory: string, name: string): void {
   rmSync(join(directory, name), { force: true });
   for (const each of directoriesOf(name)) {
@@ -126,13 +126,13 @@ function remove(directory: string, name: string): void {
   }
 }
 
-/** For the user alone: values may be secret. */
+/** Only the owner can read the file, because values may be secret. */
 function replaceFile(file: string, content: Uint8Array | string): void {
   writeFileSync(`${file}.new`, content, { mode: 0o600 });
   renameSync(`${file}.new`, file);
 }
 
 function wrongKey(key: string, why: string): CliError {
-  const hint = 'rename the key, or use --config-files for long values and those that are no text';
+  const hint = 'rename the key, or use --config-files for long or binary values';
   return new CliError(exitCodes.usage, `the key ${key} ${why}`, hint, { field: 'with-config' });
 }

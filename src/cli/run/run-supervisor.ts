@@ -16,7 +16,7 @@ import { type RunPlan, runTimes, withVariables } from './run-plan.ts';
 import { troubleOf } from '../output/trouble.ts';
 import { formatDuration } from '../values.ts';
 
-/** Runs one command and has it registered while it is ready. */
+/** Runs one command and keeps it registered while it is ready. */
 export class Supervisor {
   #plan: RunPlan;
   readonly #config: RunConfig | undefined;
@@ -26,9 +26,9 @@ export class Supervisor {
   #presence: Presence;
   readonly #name: string;
   #child: ChildCommand | undefined;
-  /** Signals that came before the command was there. */
+  /** Signals received before the command started. */
   readonly #early: PassedSignal[] = [];
-  /** Aborted when the command ends or is to end: its checks stop. */
+  /** Aborted when the command exits or is being stopped. Cancels its checks. */
   readonly #ending = new AbortController();
   /** Aborted when the command has ended: nobody can call it any more. */
   readonly #ended = new AbortController();
@@ -36,13 +36,13 @@ export class Supervisor {
   #stopping = false;
   /** The last signal to end the command. */
   #stoppedBy: PassedSignal | undefined;
-  /** Resolves when another process of the command runs, or none will. */
+  /** Resolves when the current restart has succeeded or failed. */
   #restarting: Promise<unknown> | undefined;
   /** Checks that have failed in a row, once the command was ready. */
   #failures = 0;
   /** The command was ready, or need not be. */
   #ready = false;
-  /** What answered before the command ran, so that the check cannot tell the two apart. */
+  /** A check target that responded before the command started, so the check may be reaching another process. */
   #other: string | undefined;
   /** Thrown at the end instead of returning the exit code of the command. */
   #failure: Error | undefined;
@@ -83,18 +83,18 @@ export class Supervisor {
     });
   }
 
-  /** @returns The exit code of the command. @throws CliError if it cannot be started or must not go on. */
+  /** @returns The exit code of the command. @throws CliError if it cannot be started or had to be stopped. */
   async run(): Promise<number> {
     const stopListening = this.#context.io.onSignal((signal) => this.#onSignal(signal));
     try {
-      await this.#lookBefore();
+      await this.#probeBeforeStart();
       const child = await this.#start();
       for (const signal of this.#early) this.#onSignal(signal);
-      this.#lookAfter().catch((error: Error) => this.#fail(error));
+      this.#supervise().catch((error: Error) => this.#fail(error));
       this.#followConfig().catch((error: Error) => this.#fail(error));
       const exitCode = await this.#untilEnded(child);
       this.#ended.abort();
-      this.#tellUnready(exitCode);
+      this.#reportUnready(exitCode);
       await this.#leave(`its command exited with ${exitCode}`);
       // Processes that the command has left running would keep its port.
       await this.#child?.stop('SIGTERM');
@@ -109,7 +109,7 @@ export class Supervisor {
     const { command, environment, graceMs } = this.#plan;
     const child = await ChildCommand.start({ command, environment, graceMs, warn: (text) => this.#warn(text) });
     this.#child = child;
-    // A signal that came during a restart has met no process.
+    // Deliver a stop signal that arrived during a restart, while no process was running.
     if (this.#stoppedBy !== undefined) void child.stop(this.#stoppedBy);
     return child;
   }
@@ -132,9 +132,9 @@ export class Supervisor {
   }
 
   /**
-   * Runs the command again with other settings, and with the former ones if it then does not get ready.
+   * Restarts the command with new settings, and rolls back if it does not become ready.
    *
-   * @throws CliError if it could not be started with them: the present process goes on.
+   * @throws CliError if it cannot be started with them. The current process then keeps running.
    */
   async #restart(change: Change): Promise<void> {
     const next = withVariables(this.#plan, change.apply());
@@ -145,7 +145,7 @@ export class Supervisor {
       throw error;
     }
     this.#notice(`the settings have changed: restarting ${this.#commandName}`);
-    await this.#untilUncalled();
+    await this.#drain();
     if (this.#isEnding || this.#child?.running !== true) return;
     const restarted = this.#replace(next, change);
     this.#restarting = restarted.catch(() => {});
@@ -160,16 +160,16 @@ export class Supervisor {
     }
   }
 
-  /** Resolves with whether the next process got ready, or else one with the former settings. */
+  /** Resolves with whether a process became ready, with either the new or the previous settings. */
   async #replace(next: RunPlan, { isOutdated, revert }: Change): Promise<boolean> {
     if (await this.#runAgain(next, isOutdated)) return true;
-    // A process that hangs gets the settings that correct this.
+    // If the process hangs and newer settings have arrived, try those instead of rolling back.
     if (this.#isEnding || (this.#child?.running === true && isOutdated())) return false;
     this.#warn(`${this.#commandName} does not get ready with its new settings: it gets the former ones again`);
     const former = withVariables(next, revert());
     const failed = this.#child;
     let isReady = await this.#runAgain(former, isOutdated);
-    // Nothing serves until the system can start it.
+    // Nothing is serving, so retry until the command starts.
     while (this.#child === failed && !this.#isEnding) {
       await this.#pause(runTimes.startAgainMs);
       isReady = await this.#runAgain(former, isOutdated);
@@ -194,8 +194,8 @@ export class Supervisor {
   }
 
   /** If something answers before the command runs, it is another process, and would be registered by mistake. */
-  async #lookBefore(): Promise<void> {
-    // A script may look at anything, and need the command.
+  async #probeBeforeStart(): Promise<void> {
+    // Skip script checks: they can do anything, and may depend on the command.
     const ports = this.#plan.readiness.filter(({ kind }) => kind !== 'script');
     const answers = await Promise.all(ports.map((check) => runCheck(check, runTimes.lookBeforeMs)));
     const open = ports[answers.indexOf(undefined)];
@@ -207,13 +207,13 @@ export class Supervisor {
     );
   }
 
-  async #lookAfter(): Promise<void> {
+  async #supervise(): Promise<void> {
     const passed = await this.#untilReady();
-    // A command that finds its port in use ends now, and must not have taken the place of the instance that serves.
+    // Give the command time to fail on the busy port, so that it does not replace the live instance's registration.
     if (this.#other !== undefined) await this.#pause(runTimes.settleMs);
     if (this.#isEnding) return;
     this.#ready = true;
-    await Promise.all([this.#presence.join(), this.#watchHealth(), this.#lookAtAnnounced(passed)]);
+    await Promise.all([this.#presence.join(), this.#watchHealth(), this.#probeAdvertised(passed)]);
   }
 
   /**
@@ -253,7 +253,7 @@ export class Supervisor {
   }
 
   /** Clients use the registered address, but the check may have reached another address with the same port. */
-  async #lookAtAnnounced(passed: Check | undefined): Promise<void> {
+  async #probeAdvertised(passed: Check | undefined): Promise<void> {
     const { instance, checkTimeoutMs } = this.#plan;
     if (passed === undefined || passed.kind === 'script') return;
     const { host, port } = addressOf(passed);
@@ -268,7 +268,7 @@ export class Supervisor {
     );
   }
 
-  #tellUnready(exitCode: number): void {
+  #reportUnready(exitCode: number): void {
     const [first] = this.#plan.readiness;
     if (this.#ready || this.#stopping || first === undefined) return;
     if (this.#other !== undefined) {
@@ -319,7 +319,7 @@ export class Supervisor {
     }
   }
 
-  /** The end of the run ends the check. */
+  /** Runs a check that is cancelled when the run ends. */
   #check(check: Check, timeoutMs: number): Promise<string | undefined> {
     return runCheck(check, timeoutMs, this.#ending.signal);
   }
@@ -329,7 +329,7 @@ export class Supervisor {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#ending.abort();
-    this.#untilUncalled()
+    this.#drain()
       .then(() => this.#leave(`stopped by ${signal}`))
       .then(() => {
         this.#stoppedBy = signal;
@@ -341,8 +341,8 @@ export class Supervisor {
       });
   }
 
-  /** Waits until nobody calls the command any more, as far as that can be known. */
-  async #untilUncalled(): Promise<void> {
+  /** Drains the instance, and waits for its watchers to acknowledge that. */
+  async #drain(): Promise<void> {
     const { drainMs, instance } = this.#plan;
     if (drainMs === undefined) return;
     const revision = await this.#presence.drain(Math.min(runTimes.leaveMs, drainMs));
@@ -351,7 +351,7 @@ export class Supervisor {
     const { namespace = '', service } = instance;
     const awaited = { namespace, service, revision, timeoutMs: drainMs, signal, clock: this.#clock };
     const [behind] = await Promise.all([
-      // A member that does not answer may have been away for long: nobody waits for its watchers.
+      // Do not wait for the watchers of an unresponsive member: it may have been down for a long time.
       watchersBehind(this.#client, awaited, ({ watchers }) => watchers.length === 0).catch(ignoreRefusal),
       pause(this.#clock, Math.min(runTimes.lingerMs, drainMs), signal),
     ]);
@@ -380,11 +380,11 @@ export class Supervisor {
       return;
     }
     this.#warn(`${this.#name} is no longer registered: ${whyLost(lost)}; ${this.#commandName} keeps running`);
-    if (lost.cause !== 'deregistered') this.#comeBack().catch((error: Error) => this.#fail(error));
+    if (lost.cause !== 'deregistered') this.#registerAgain().catch((error: Error) => this.#fail(error));
   }
 
-  /** The other process may have been started by mistake, and have failed at once. */
-  async #comeBack(): Promise<void> {
+  /** Registers again once the id is free: the other process may have been started by mistake and failed at once. */
+  async #registerAgain(): Promise<void> {
     const { id, namespace = '', service } = this.#plan.instance;
     const signal = this.#ending.signal;
     // Nobody waits for this watcher to acknowledge anything.
@@ -429,7 +429,7 @@ export class Supervisor {
   }
 }
 
-/** Older members do not say who watches, and some callers may not ask. */
+/** Older members cannot list watchers, and some callers lack the permission. */
 function ignoreRefusal(error: unknown): undefined {
   if (!(error instanceof ClientError)) throw error;
 }

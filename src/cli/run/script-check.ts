@@ -2,18 +2,18 @@ import { spawn } from 'node:child_process';
 
 /** Characters of the output that are kept as the reason of a failure. */
 const outputCharsMax = 200;
-/** How long the rest of the output may come after the end, for example if the script has left a process behind. */
+/** How long to wait for output after exit, since a leftover child process may keep the pipes open. */
 const restMs = 100;
 
 export interface Script {
-  /** As a shell reads it. */
+  /** A shell command line. */
   readonly text: string;
   readonly environment: NodeJS.ProcessEnv;
 }
 
 /**
- * Runs a script once. Resolves with undefined if it exits with 0, otherwise with the reason; never rejects. When the
- * time is over or the signal is aborted, kills the script and all that it has started.
+ * Runs a script once. Resolves with undefined if it exits with 0, otherwise with the reason; never rejects. Kills the
+ * script's process group on timeout or abort.
  */
 export function runScript({ environment, text }: Script, timeoutMs: number, signal?: AbortSignal) {
   return new Promise<string | undefined>((resolve) => {

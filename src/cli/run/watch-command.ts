@@ -119,7 +119,7 @@ function checkTogether(
   }
 }
 
-/** The batches of a watch that ends at the signal. */
+/** Yields watch batches until the signal is aborted. */
 async function* follow(
   client: RollcallClient,
   { context, service, flags }: WatchRun,
@@ -143,7 +143,7 @@ async function* follow(
     consistency: stale === true ? 'stale' : 'linearizable',
     firstBatchTimeoutMs: timeoutMs,
     onInterrupted: (error) => {
-      // Once per break, not once per attempt.
+      // Report once per disconnection, not once per attempt.
       if (begun) {
         output.message(`${troubleOf(error)}; continuing from revision ${watch.revision}`);
         waitingSinceMs = performance.now();
@@ -236,7 +236,7 @@ async function runAtChanges(client: RollcallClient, run: WatchRun): Promise<numb
   return runner.result();
 }
 
-/** By service and id, as `discover` has them. */
+/** Sorts by service and id, like `discover`. */
 function sorted({ instances }: Watch): Instance[] {
   return [...instances].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
 }

@@ -8,35 +8,35 @@ const oldMs = clientLimits.watchAgeMsMax + clientLimits.progressIntervalMs;
  * and a member without a leader cause no error. Times are monotonic, ms.
  */
 export class Currency {
-  readonly #tell: (text: string) => void;
-  /** The output has everything that was acknowledged until then. */
+  readonly #notify: (text: string) => void;
+  /** The output includes all writes acknowledged up to this time. */
   #confirmedMs = Number.POSITIVE_INFINITY;
-  #told = false;
+  #reported = false;
 
   constructor(tell: (text: string) => void) {
-    this.#tell = tell;
+    this.#notify = tell;
   }
 
   /** A batch of this age arrived, with or without changes. */
   confirmed(ageMs: number, revision: number, nowMs: number): void {
-    // A member that heard no leader since its start cannot say when.
+    // The age is unknown if the member has had no leader contact since it started.
     this.#confirmedMs = ageMs === Number.MAX_SAFE_INTEGER ? Number.NEGATIVE_INFINITY : nowMs - ageMs;
     this.look(nowMs);
-    if (!this.#told || this.#isOld(nowMs)) return;
-    this.#told = false;
-    this.#tell(`the output is current again, at revision ${revision}`);
+    if (!this.#reported || this.#isOld(nowMs)) return;
+    this.#reported = false;
+    this.#notify(`the output is current again, at revision ${revision}`);
   }
 
   /** Call this regularly: silence causes no event. */
   look(nowMs: number): void {
-    if (this.#told || !this.#isOld(nowMs)) return;
-    this.#told = true;
+    if (this.#reported || !this.#isOld(nowMs)) return;
+    this.#reported = true;
     if (this.#confirmedMs === Number.NEGATIVE_INFINITY) {
-      this.#tell('the output may be outdated: the member has heard no leader since it started');
+      this.#notify('the output may be outdated: the member has heard no leader since it started');
       return;
     }
     const since = new Date(Date.now() - (nowMs - this.#confirmedMs)).toISOString().replace(/\.\d+/, '');
-    this.#tell(`the output may be outdated: the registry has not confirmed it since ${since}`);
+    this.#notify(`the output may be outdated: the registry has not confirmed it since ${since}`);
   }
 
   #isOld(nowMs: number): boolean {

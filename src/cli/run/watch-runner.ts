@@ -19,8 +19,8 @@ export interface ChangeRunnerOptions {
 }
 
 /**
- * Runs a command after changes, one run at a time. All changes during a run lead to one further run, which gets the
- * instances of the moment when it starts: nothing is queued.
+ * Runs a command after changes, one run at a time. Changes during a run are coalesced into one more run, which gets the
+ * instances as of its start.
  */
 export class ChangeRunner {
   readonly #options: ChangeRunnerOptions;

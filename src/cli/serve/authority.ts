@@ -18,7 +18,7 @@ import {
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const dayMs = 86_400_000;
-/** Certificates are valid from a little earlier, because clocks differ. */
+/** Certificates are backdated to allow for clock skew. */
 const earlierMs = 300_000;
 export const authorityDays = 3_650;
 export const certificateDays = 365;
@@ -29,7 +29,7 @@ export interface Issued {
   readonly key: string;
 }
 
-/** Makes an authority that signs certificates, and nothing else. */
+/** Creates a self-signed CA, used only to sign certificates. */
 export async function newAuthority(name: string, nowMs: number): Promise<Issued> {
   const keys = await newKeys();
   const subject = [{ CN: [name] }];
@@ -49,7 +49,7 @@ export async function newAuthority(name: string, nowMs: number): Promise<Issued>
   return issued(certificate, keys);
 }
 
-/** @param uri Names its owner to Rollcall. @param hosts Names and addresses at which others find a member. */
+/** @param uri The subject's Rollcall identity. @param hosts The host names and IP addresses of a member. */
 export async function issue(
   authority: Issued,
   { name, uri, hosts, nowMs }: { name: string; uri: string; hosts: readonly string[]; nowMs: number },
@@ -86,7 +86,7 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return crypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
 }
 
-/** @param last No certificate outlives its authority, so that the warnings before its end come in time. */
+/** @param last The CA's expiry. No certificate outlives its CA, so that expiry warnings come in time. */
 function validity(nowMs: number, days: number, last?: Date): { readonly notBefore: Date; readonly notAfter: Date } {
   const endMs = Math.min(nowMs + days * dayMs, last?.getTime() ?? Infinity);
   return { notBefore: new Date(nowMs - earlierMs), notAfter: new Date(endMs) };

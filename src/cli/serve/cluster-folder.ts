@@ -6,7 +6,7 @@ import { pemParts } from '../../base/security/pem.ts';
 import { type Issued, issue, newAuthority } from './authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
-/** Where others reach a member. It has three ports in a row: for clients, for members, and for HTTP. */
+/** The address of a member. It uses three consecutive ports: client, peer and HTTP. */
 export interface PlannedMember {
   readonly id: string;
   readonly host: string;
@@ -19,7 +19,7 @@ export interface KnownCertificate {
   readonly kind: 'member' | 'client';
   readonly folder: string;
   readonly expiresMs: number;
-  /** Which authority has signed it, while a new one replaces the old one. */
+  /** Which CA signed it. Set only during a CA rotation. */
   readonly authority?: 'old' | 'new';
 }
 
@@ -32,10 +32,10 @@ const certificateMode = 0o644;
 const localHosts = ['localhost', '127.0.0.1', '::1'];
 
 /**
- * The folder that `rollcall init` makes: authorities, a folder for each member, and one for each client.
+ * The folder that `rollcall init` creates: the CAs, and a subfolder for each member and client.
  *
- * While an authority is replaced, its file of certificates holds the old one and then the new one, and everybody is
- * given both. The first key in its file of keys signs.
+ * During a rotation, a CA's certificate file holds the old certificate followed by the new one, and everybody trusts
+ * both. The first key in its key file is the signing key.
  */
 export class ClusterFolder {
   readonly #path: string;
@@ -55,24 +55,24 @@ export class ClusterFolder {
     for (const kind of kinds) this.#writeAuthority(kind, await this.#newAuthority(kind));
   }
 
-  /** Makes new authorities, and lets everybody trust them too. The old ones still sign. */
+  /** Creates new CAs and adds them to every trust bundle. The old CAs still sign. */
   async addNewAuthorities(): Promise<void> {
     const replaceable = kinds.filter((kind) => !this.#isReplaced(kind));
     if (replaceable.length === 0) {
-      const hint = 'go on with `rollcall certs rotate --renew`, and then `rollcall certs rotate --finish`';
-      throw new CliError(exitCodes.conflict, 'the authorities are being replaced already', hint);
+      const hint = 'continue with `rollcall certs rotate --renew`, and then `rollcall certs rotate --finish`';
+      throw new CliError(exitCodes.conflict, 'a CA rotation is already in progress', hint);
     }
     for (const kind of replaceable) {
       const old = this.#authority(kind);
       const next = await this.#newAuthority(kind);
       const certificate = old.certificate + next.certificate;
-      this.#giveToAll(kind, certificate);
-      // Last, so that the command can be repeated until it is done.
+      this.#distribute(kind, certificate);
+      // Written last, so that an interrupted command can be retried.
       this.#writeAuthority(kind, { certificate, key: old.key + next.key });
     }
   }
 
-  /** From now on the new authorities sign, beginning with all certificates that are there. */
+  /** Switches signing to the new CAs, and reissues all certificates. */
   async renewByNewAuthorities(): Promise<readonly KnownCertificate[]> {
     for (const kind of this.#replacedKinds()) {
       const path = this.#authorityPath(kind, 'key');
@@ -81,7 +81,7 @@ export class ClusterFolder {
     return this.renew();
   }
 
-  /** Lets nobody trust the old authorities any more. */
+  /** Removes the old CAs from every trust bundle. */
   removeOldAuthorities(): void {
     const replaced = this.#replacedKinds();
     const left = this.certificates().filter(({ authority }) => authority === 'old');
@@ -89,19 +89,19 @@ export class ClusterFolder {
     if (left.length > 0 || isOldInUse) {
       const names = left.map(({ kind, name }) => `${kind} ${name}`).join(', ');
       const hint = 'run `rollcall certs rotate --renew`, and copy the new certificates before you finish';
-      throw new CliError(exitCodes.conflict, `the old authorities are still in use: ${names || 'they sign'}`, hint);
+      throw new CliError(exitCodes.conflict, `the old CAs are still in use: ${names || 'they sign'}`, hint);
     }
     for (const kind of replaced) {
       const certificate = this.#trusted(kind).at(-1) ?? '';
-      this.#giveToAll(kind, certificate);
+      this.#distribute(kind, certificate);
       replaceFile(this.#authorityPath(kind, 'crt'), certificate, certificateMode);
     }
   }
 
-  /** @param members All that form the cluster. @param join Client addresses of the cluster that it joins. */
+  /** @param members The initial members. @param join Client addresses of the cluster that it joins. */
   async addMember(member: PlannedMember, members: readonly PlannedMember[], join_: readonly string[]): Promise<string> {
     const folder = join(this.#path, member.id);
-    this.#refuseTaken(folder);
+    this.#rejectExisting(folder);
     const { id, host } = member;
     const hosts = [...new Set([host, ...localHosts])];
     const signed = { name: id, uri: memberUri(id), hosts, nowMs: this.#nowMs };
@@ -110,7 +110,7 @@ export class ClusterFolder {
     writePair(folder, 'member', issued);
     for (const each of kinds) this.#copyAuthority(each, join(folder, `${authorities[each]}.crt`));
     writeFileSync(join(folder, 'member.yaml'), configurationOf(member, members, join_));
-    // The members that form a cluster are in the variables of its clients from the start.
+    // The initial members are already listed in each client.env.
     if (join_.length > 0) this.#nameToClients(member);
     return folder;
   }
@@ -132,7 +132,7 @@ export class ClusterFolder {
   /** @param servers Addresses for its client.env. */
   async addClient(name: string, servers: readonly string[]): Promise<string> {
     const folder = join(this.#path, 'clients', name);
-    this.#refuseTaken(folder);
+    this.#rejectExisting(folder);
     const issued = await issue(this.#authority('client'), {
       name,
       uri: clientUri(name),
@@ -153,10 +153,10 @@ export class ClusterFolder {
     return folder;
   }
 
-  /** New certificates and keys with the same names, in the place of the old ones. */
+  /** Replaces all certificates and keys, keeping their names. */
   async renew(): Promise<readonly KnownCertificate[]> {
     const known = this.certificates();
-    // In a wrong folder, a timer would renew nothing, and nobody would notice before the certificates expire.
+    // Fail in the wrong folder: otherwise a scheduled job would silently renew nothing until the certificates expire.
     if (known.length === 0) this.#authority('member');
     for (const { kind, folder } of known) {
       const path = join(folder, `${kind}.crt`);
@@ -192,16 +192,16 @@ export class ClusterFolder {
     return found;
   }
 
-  #refuseTaken(folder: string): void {
+  #rejectExisting(folder: string): void {
     if (!existsSync(folder)) return;
-    throw new CliError(exitCodes.conflict, `${folder} exists already`, 'choose another name, or remove the folder');
+    throw new CliError(exitCodes.conflict, `${folder} already exists`, 'choose another name, or remove the folder');
   }
 
   #newAuthority(kind: Kind): Promise<Issued> {
     return newAuthority(`Rollcall ${kind}s ${randomTag()}`, this.#nowMs);
   }
 
-  /** The authority that signs. */
+  /** The signing CA. */
   #authority(kind: Kind): Issued {
     try {
       const [key = ''] = pemParts(readFileSync(this.#authorityPath(kind, 'key'), 'utf8'));
@@ -212,11 +212,11 @@ export class ClusterFolder {
       return { certificate, key };
     } catch (error) {
       const hint = 'put the folder "authority" of `rollcall init` back there, or name another folder with --directory';
-      throw new CliError(exitCodes.usage, `there is no authority: ${(error as Error).message}`, hint);
+      throw new CliError(exitCodes.usage, `cannot load the CA: ${(error as Error).message}`, hint);
     }
   }
 
-  /** The authorities that everybody is to trust; none while the folder "authority" is elsewhere. */
+  /** The trusted CA certificates; empty if the "authority" folder was moved away. */
   #trusted(kind: Kind): readonly string[] {
     const path = this.#authorityPath(kind, 'crt');
     return existsSync(path) ? pemParts(readFileSync(path, 'utf8')) : [];
@@ -229,15 +229,14 @@ export class ClusterFolder {
   #replacedKinds(): readonly Kind[] {
     const replaced = kinds.filter((kind) => this.#isReplaced(kind));
     if (replaced.length > 0) return replaced;
-    // Refuses where the folder "authority" is elsewhere.
+    // Throws if the "authority" folder was moved away.
     this.#authority('member');
-    const hint =
-      'if you have just finished, all is done; to replace the authorities, begin with `rollcall certs rotate`';
-    throw new CliError(exitCodes.conflict, 'no authority is being replaced', hint);
+    const hint = 'if you have just finished, all is done; to replace the CAs, begin with `rollcall certs rotate`';
+    throw new CliError(exitCodes.conflict, 'no CA rotation is in progress', hint);
   }
 
-  /** Writes what members and clients trust into the folder of each. */
-  #giveToAll(kind: Kind, certificates: string): void {
+  /** Writes the trust bundle into the folder of each member and client. */
+  #distribute(kind: Kind, certificates: string): void {
     for (const { kind: owner, folder } of this.certificates()) {
       if (owner === 'member') replaceFile(join(folder, `${authorities[kind]}.crt`), certificates, certificateMode);
       else if (kind === 'member') replaceFile(join(folder, 'ca.crt'), certificates, certificateMode);
@@ -261,19 +260,19 @@ function makeFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
 }
 
-/** Members wait until both belong together. */
+/** The two writes need not be atomic together: members reload only when key and certificate match. */
 function writePair(folder: string, name: string, { certificate, key }: Issued): void {
   replaceFile(join(folder, `${name}.key`), key, keyMode);
   replaceFile(join(folder, `${name}.crt`), certificate, certificateMode);
 }
 
-/** As a whole: nobody reads half of it. */
+/** Replaces a file atomically. */
 function replaceFile(path: string, text: string, mode: number): void {
   writeFileSync(`${path}.new`, text, { mode });
   renameSync(`${path}.new`, path);
 }
 
-/** Authorities need different names: one may have to replace the other while both are in use. */
+/** CAs need unique names, because two are in use during a rotation. */
 function randomTag(): string {
   return Buffer.from(crypto.getRandomValues(new Uint8Array(4))).toString('hex');
 }
@@ -287,7 +286,7 @@ function configurationOf(
   members: readonly PlannedMember[],
   join_: readonly string[],
 ): string {
-  // On a machine of its own it takes calls at all of its addresses.
+  // Listen on all interfaces, unless the host is a loopback address.
   const all = host.includes(':') ? '::' : '0.0.0.0';
   const own = host === 'localhost' || host.startsWith('127.') || host === '::1' ? host : all;
   const listed = members.map(

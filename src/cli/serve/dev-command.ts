@@ -29,11 +29,11 @@ const loopback = '127.0.0.1';
 /** Clients, peers, HTTP and `listen.web` use this port and the next three. */
 const devPort = 7400;
 const devPortMax = 65_533;
-/** Where Consul's clients look without any setting. */
+/** The default port of Consul clients. */
 const consulPort = 8500;
 const dnsPort = 7453;
 
-/** The default times in fewer ticks: a single member needs no others, and each tick wakes an idle process. */
+/** The default timeouts with coarser ticks: a single member has no peers, and each tick wakes an idle process. */
 const idleTicks = { tickMs: 100, heartbeatTicks: 1, electionTicksMin: 5, electionTicksMax: 10 };
 
 export function addDevCommand(program: Command, io: CliIo, done: (exitCode: number) => void): void {
@@ -90,7 +90,7 @@ function settingsOf(dataDirectory: string, ports: Ports): object {
     initialMembers: [{ id: 'dev', peer, client }],
     listen: { client, peer, http, web, dns: ports.dns === undefined ? '' : `${loopback}:${ports.dns}` },
     log: { level: 'warn' },
-    // So that everything can be tried.
+    // Lets the user try every feature.
     auth: { administrators: ['anonymous'] },
     raft: idleTicks,
   };
@@ -168,8 +168,8 @@ interface Ports {
 }
 
 /**
- * The member must know its ports for clients and peers before it listens. They stay taken until then, or the system
- * could give them to somebody else.
+ * The member must know its client and peer ports before it listens. They stay bound until then, so that the OS cannot
+ * give them to another process.
  */
 async function anyPorts(): Promise<Ports> {
   const [client, peer] = await Promise.all([probe(0), probe(0)]);
@@ -187,13 +187,13 @@ async function anyPorts(): Promise<Ports> {
 async function portsFrom(first: number, { output }: CliContext): Promise<Ports> {
   const wanted = [first, first + 1, first + 2];
   const wantedWeb = first === devPortMax ? 0 : first + 3;
-  // Who chooses the ports may run several members, or Consul itself.
+  // A user who picks custom ports may be running several members, or Consul itself.
   const wantedConsul = first === devPort ? [consulPort] : [];
   const probes = await Promise.all([...wanted, wantedWeb, ...wantedConsul].map(probe));
   for (const each of probes) await each?.release();
   const [client, peer, http, web, consul] = probes;
   if (client !== undefined && peer !== undefined && http !== undefined) {
-    // Former versions did not need it.
+    // A busy web port is not fatal, because earlier versions did not need it.
     if (web === undefined) output.message(`port ${wantedWeb} is in use: there is no web UI`);
     if (wantedConsul.length > 0 && consul === undefined) {
       output.message(`port ${consulPort} is in use: Consul's clients need the address of this member`);

@@ -36,7 +36,7 @@ export function addGatewayCommand(program: Command, io: CliIo): void {
         }
         if (error instanceof FileError) throw new CliError(exitCodes.usage, `${config}: ${error.message}`, hint);
         if (!(error instanceof ClientError) || error.field === undefined) throw error;
-        // The client knows the fields of `registry`, and not where they come from.
+        // The client reports the field name without the file or the `registry` section.
         const message = `${config}: registry.${error.message.replace(/^tls\./, '')}`;
         throw new CliError(exitCodes.usage, message, hint, { reason: error.reason, field: error.field });
       });

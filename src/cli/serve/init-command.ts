@@ -10,10 +10,10 @@ import { parseServers } from '../values.ts';
 
 const defaultDirectory = 'rollcall-cluster';
 const defaultPort = 7_400;
-/** For clients, for members, and for HTTP, in a row. */
+/** Consecutive client, peer and HTTP ports. */
 const portsEach = 3;
 const portMax = 65_536 - portsEach;
-const directoryFlag = ['--directory <path>', 'folder with the authorities and certificates', defaultDirectory] as const;
+const directoryFlag = ['--directory <path>', 'folder with the CAs and certificates', defaultDirectory] as const;
 
 const initExamples = `
 Examples:
@@ -32,20 +32,20 @@ const trustedFiles = 'members-ca.crt and clients-ca.crt to each member, and ca.c
 /** What to do after each step of a rotation. */
 const rotationTexts = {
   begin: [
-    'Made new authorities. The old ones still sign. Next:',
+    'Created new CAs. The old ones still sign. Next:',
     `1. Copy these files over the old ones: ${trustedFiles}.`,
     '2. Restart the clients that read their files only when they start.',
     '3. When everybody has the new files: rollcall certs rotate --renew',
   ],
   renew: [
-    'The new authorities sign from now on, and have renewed all certificates. Next:',
+    'The new CAs sign from now on, and have renewed all certificates. Next:',
     '1. Copy these files over the old ones: member.crt and member.key to each member, and client.crt and client.key',
     '   to each client.',
     '2. Restart the clients that read their files only when they start.',
     '3. When everybody has the new files: rollcall certs rotate --finish',
   ],
   finish: [
-    'The old authorities are gone. Next:',
+    'The old CAs are gone. Next:',
     `1. Copy these files over the old ones: ${trustedFiles}.`,
     '2. Move the folder "authority" to a safe place.',
   ],
@@ -80,7 +80,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
       const folder = await folderOf(flags, context);
       if (folder.exists) {
         const hint = 'choose another --directory, or add to it with `rollcall certs`';
-        throw new CliError(exitCodes.conflict, `${flags.directory} exists already`, hint);
+        throw new CliError(exitCodes.conflict, `${flags.directory} already exists`, hint);
       }
       await folder.addAuthorities();
       for (const member of members) await folder.addMember(member, members, []);
@@ -103,8 +103,8 @@ export function addInitCommand(program: Command, io: CliIo): void {
 export function addCertsCommand(program: Command, io: CliIo): void {
   const certs = program
     .command('certs')
-    .summary('make and renew certificates')
-    .description('Makes and renews certificates in the folder of `rollcall init`. Contacts no member.')
+    .summary('issue and renew certificates')
+    .description('Issues and renews certificates in the folder of `rollcall init`. Contacts no member.')
     .addHelpText('after', exampleText(...Object.values(examples)));
   certs
     .command('list')
@@ -120,7 +120,7 @@ export function addCertsCommand(program: Command, io: CliIo): void {
     .command('renew')
     .summary('renew all certificates')
     .description(
-      'Makes new certificates and keys with the same names. Copy them over the old ones; no restart is needed.',
+      'Issues new certificates and keys with the same names. Copy them over the old ones; no restart is needed.',
     )
     .option(...directoryFlag)
     .addHelpText('after', exampleText(examples.renew))
@@ -135,13 +135,13 @@ export function addCertsCommand(program: Command, io: CliIo): void {
 function addRotateCommand(certs: Command, io: CliIo): void {
   certs
     .command('rotate')
-    .summary('replace the authorities')
+    .summary('rotate the certificate authorities')
     .description(
-      'Replaces the authorities in three steps. Without an option, makes new ones and lets everybody trust them too. ' +
+      'Rotates the certificate authorities (CAs) in three steps. Without an option, creates and trusts new CAs. ' +
         'After each step, copy the files that the command names.',
     )
-    .addOption(new Option('--renew', 'second step: renew all certificates by the new authorities').conflicts('finish'))
-    .option('--finish', 'third step: trust the old authorities no more')
+    .addOption(new Option('--renew', 'second step: renew all certificates with the new CAs').conflicts('finish'))
+    .option('--finish', 'third step: stop trusting the old CAs')
     .option(...directoryFlag)
     .addHelpText('after', exampleText(examples.rotate, `${examples.rotate} --renew`, `${examples.rotate} --finish`))
     .action(async (flags: Located & { readonly renew?: true; readonly finish?: true }, command: Command) => {
@@ -156,13 +156,13 @@ function addRotateCommand(certs: Command, io: CliIo): void {
     });
 }
 
-/** The commands that make certificates for further clients and members. */
+/** Adds the commands that issue certificates for new clients and members. */
 function addMakingCommands(certs: Command, io: CliIo): void {
   certs
     .command('client')
-    .summary('make a certificate for a client')
+    .summary('issue a certificate for a client')
     .description(
-      'Makes a certificate and its key for a client. Its folder also has a client.env, which the command line, the ' +
+      'Issues a certificate and its key for a client. Its folder also has a client.env, which the command line, the ' +
         'TypeScript client and the examples read.',
     )
     .argument('<name>', 'the name that members see: letters, digits, ".", "_", "@" and "-"', parseName)
@@ -179,8 +179,8 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     });
   certs
     .command('member')
-    .summary('make configuration and certificate for a further member')
-    .description('Makes the folder of a further member. Copy it to its machine, and start it there: the member joins.')
+    .summary('create the configuration and certificate of a new member')
+    .description('Creates the folder of a new member. Copy it to its machine, and start it there: the member joins.')
     .argument('<member>', 'ID=HOST or ID=HOST:PORT', parseMembers)
     .option(...directoryFlag)
     .requiredOption(
@@ -223,7 +223,7 @@ async function show(context: CliContext, certificates: readonly KnownCertificate
 }
 
 async function folderOf({ directory }: Located, { io }: CliContext) {
-  // Loaded only here: what makes certificates is large.
+  // Loaded lazily: the X.509 library is large.
   const { ClusterFolder } = await import('./cluster-folder.ts');
   return new ClusterFolder(resolve(io.workingDirectory, directory), new SystemClock().wallMs());
 }
@@ -246,7 +246,7 @@ function parseMembers(text: string): readonly PlannedMember[] {
     const [, id = '', bracketed, plain, port] =
       /^([a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?)=(?:\[([^\]]+)\]|([^:\s]+))(?::(\d{1,5}))?$/.exec(part.trim()) ?? [];
     const host = nameInCertificate(bracketed ?? plain ?? '');
-    if (id === '' || host === '') throw new InvalidArgumentError(`"${part}" is no member; write a=10.0.0.1`);
+    if (id === '' || host === '') throw new InvalidArgumentError(`"${part}" is not ID=HOST; write a=10.0.0.1`);
     return { id, host, port: port === undefined ? defaultPort : Number(port) };
   });
   const ids = members.map(({ id }) => id);

@@ -15,11 +15,11 @@ export interface JoinAskerOptions {
   readonly learner: boolean;
   /** Called with the reason for a delay, again only if the reason changes. */
   readonly onTrouble: (text: string) => void;
-  /** Of the client; its defaults serve. */
+  /** Overrides the client's default options. */
   readonly client?: Omit<ClientOptions, 'servers'> | undefined;
 }
 
-/** The time limit of one call, after which a missing answer is reported. */
+/** The timeout of one call, after which the delay is reported. */
 const tellAfterMs = 5_000;
 
 /** A membership whose every member is of a kind that this version knows. */
@@ -42,7 +42,7 @@ export class JoinAsker {
     this.#client = new RollcallClient({ callTimeoutMs: tellAfterMs, ...options.client, servers: options.servers });
   }
 
-  /** Rejects with RollcallError if the cluster refuses the member for good, and after `close`. */
+  /** Rejects with RollcallError if the cluster permanently rejects the member, and after `close`. */
   async ask(peerAddress: string): Promise<KnownMembership> {
     const { learner, onTrouble } = this.#options;
     const random = new SystemRandom();
@@ -53,7 +53,7 @@ export class JoinAsker {
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (!mayPass(error) || this.#ended.signal.aborted) throw refusal(error);
-        // The number of attempts differs each time, the reason need not.
+        // Strip the attempt count, so that an unchanged reason is reported only once.
         const trouble = troubleOf(error).replace(/ \(\d+ attempts in \d+ ms\)$/, '');
         if (trouble !== said) onTrouble(trouble);
         said = trouble;
@@ -80,8 +80,8 @@ function known(membership: Membership): KnownMembership {
 }
 
 /**
- * A leader that cannot reach the new member may do so soon: it has only just started to listen. One that has lately
- * heard the member that this one was takes it in once that is silent.
+ * Whether the error is transient. An unreachable new member may have only just started listening. A leader that
+ * recently heard from this member's predecessor accepts the new one once the old one falls silent.
  */
 function mayPass({ retryable, facts }: ClientError): boolean {
   return retryable || facts['problem'] === 'unreachable' || facts['problem'] === 'former-answers';

@@ -11,7 +11,7 @@ const fileText = 'a backup, - for standard input';
 export function addReadCommands(snapshot: Command, io: CliIo): void {
   snapshot
     .command('inspect')
-    .summary('what a backup holds')
+    .summary('show what a backup contains')
     .description('Shows where a backup comes from, and how many records of each kind it has. Contacts no member.')
     .argument('<file>', fileText)
     .option('--json', 'the same as --output json')
@@ -36,9 +36,9 @@ Examples:
     });
   snapshot
     .command('verify')
-    .summary('find out whether a backup is whole')
+    .summary('check the integrity of a backup')
     .description(
-      'Reads a whole backup and compares all its checksums. Names the place and the next step if something is wrong, ' +
+      'Reads a whole backup and verifies its checksums. Reports the offset and the next step if something is wrong, ' +
         'and exits with 2. Contacts no member.',
     )
     .argument('<file>', fileText)
@@ -51,7 +51,7 @@ Examples:
     )
     .action(async (file: string, _: unknown, command: Command) => {
       const context = contextOf(command, io);
-      await tellContent(context.output, file, await read(context, file), `${file} is whole`);
+      await tellContent(context.output, file, await read(context, file), `${file} is intact`);
     });
 }
 

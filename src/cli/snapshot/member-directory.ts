@@ -4,7 +4,7 @@ import type { StoppedMember } from '../../server/stopped-member.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 /**
- * Lends the data directory of a member that does not run, or a copy of it for a dry run.
+ * Runs `use` on the data directory of a stopped member, or a copy of it for a dry run.
  *
  * @throws CliError that says what is wrong with the directory.
  */

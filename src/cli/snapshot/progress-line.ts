@@ -1,11 +1,11 @@
 import type { Writable } from 'node:stream';
 import { formatBytes } from '../values.ts';
 
-/** Between two lines. */
+/** Minimum interval between updates. */
 const everyMs = 200;
 const eraseLine = '\r\u001b[K';
 
-/** One line on standard error that says how far a backup is, if that is a terminal. */
+/** Shows backup progress on standard error, if that is a terminal. */
 export class ProgressLine {
   readonly #stream: Writable;
   readonly #isShown: boolean;
@@ -13,7 +13,7 @@ export class ProgressLine {
   #expectedBytes = 0;
   #shownMs = Number.NEGATIVE_INFINITY;
 
-  /** @param isWanted Programs get no such line. */
+  /** @param isWanted False for JSON output. */
   constructor(stream: Writable, isWanted: boolean) {
     this.#stream = stream;
     this.#isShown = isWanted && 'isTTY' in stream && stream.isTTY === true;

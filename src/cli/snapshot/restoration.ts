@@ -17,13 +17,13 @@ import type { FileKey } from '../config/key-parts.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { LeasedService, Step } from './restore-plan.ts';
 
-/** What is compared and written at once. */
-const bounds = {
-  /** Their present values are read one by one, at the same time. */
+/** Batch size limits. */
+const limits = {
+  /** The current values of these keys are read with concurrent requests. */
   keysMax: 64,
-  /** Of one call, as members have it. */
+  /** The server's limit per request. */
   instancesMax: 1_000,
-  /** The same in bytes, with room for the rest of the request. */
+  /** The server's size limit, minus headroom for the rest of the request. */
   instanceBytesMax: 900 * 1024,
   /** Services that are read at the same time. */
   servicesMax: 64,
@@ -35,14 +35,14 @@ export interface RestorationOptions {
   readonly reason: string;
   /** Undefined: all. */
   readonly namespace: string | undefined;
-  /** Beginnings of names; undefined: none of this kind. */
+  /** Name prefixes; undefined: restore none of this kind. */
   readonly keys: string | undefined;
   readonly services: string | undefined;
-  /** @param refusal Why the cluster did not take it. */
-  readonly onStep: (step: Step, refusal: CliError | undefined) => Promise<void>;
+  /** @param rejection Why the cluster rejected the record. */
+  readonly onStep: (step: Step, rejection: CliError | undefined) => Promise<void>;
 }
 
-/** What is registered of a service, by `nameOf`. */
+/** The registered instances of a service, keyed by `nameOf`. */
 interface RegisteredService {
   readonly name: string;
   readonly registered: ReadonlyMap<string, Instance>;
@@ -54,7 +54,7 @@ interface SavedKey extends FileKey {
 
 const keyOutcomes = { created: 'added', changed: 'changed', unchanged: 'unchanged' } as const;
 
-/** Writes what is missing or different in a running cluster, some hundred records at a time. */
+/** Writes missing or changed records to a running cluster, in batches. */
 export class Restoration {
   /** The instances that were left out, since they belong to a lease. */
   readonly leased: LeasedService[] = [];
@@ -63,14 +63,14 @@ export class Restoration {
   #keysOf = '';
   #instances: Instance[] = [];
   #instanceBytes = 0;
-  /** The service that was read last may go on in the next batch. */
+  /** Caches the last service read, since its instances may continue in the next batch. */
   #service: RegisteredService | undefined;
 
   constructor(options: RestorationOptions) {
     this.#options = options;
   }
 
-  /** Takes the records in the order of the backup. A promise: wait for it before the next one. */
+  /** Accepts records in backup order. If it returns a promise, await that before the next call. */
   take({ key, value }: StateChange): void | Promise<void> {
     const parsed = parseKey(key);
     if (value === undefined) return undefined;
@@ -101,7 +101,7 @@ export class Restoration {
   }
 
   async #takeKey(namespace: string, key: SavedKey): Promise<void> {
-    if (this.#keys.length === bounds.keysMax || namespace !== this.#keysOf) await this.#writeKeys();
+    if (this.#keys.length === limits.keysMax || namespace !== this.#keysOf) await this.#writeKeys();
     this.#keysOf = namespace;
     this.#keys.push(key);
   }
@@ -115,7 +115,7 @@ export class Restoration {
   #takeInstance(view: Uint8Array): void | Promise<void> {
     this.#instances.push(fromView(rollcall.v1.InstanceView.decode(view)));
     this.#instanceBytes += view.length;
-    const isFull = this.#instances.length === bounds.instancesMax || this.#instanceBytes >= bounds.instanceBytesMax;
+    const isFull = this.#instances.length === limits.instancesMax || this.#instanceBytes >= limits.instanceBytesMax;
     return isFull ? this.#writeInstances() : undefined;
   }
 
@@ -133,10 +133,10 @@ export class Restoration {
       else steps.push(step);
     }
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
-    const tell = async (some: typeof steps, refusals?: Refusals<(typeof steps)[number]>): Promise<void> => {
+    const tell = async (some: typeof steps, rejections?: Rejections<(typeof steps)[number]>): Promise<void> => {
       for (const step of some) {
         const record = { kind: 'key', namespace, name: step.after.put, outcome: keyOutcomes[step.outcome] } as const;
-        await onStep(record, refusals?.get(step));
+        await onStep(record, rejections?.get(step));
       }
     };
     await tell(steps.filter(({ outcome }) => outcome === 'unchanged'));
@@ -145,7 +145,7 @@ export class Restoration {
         const failure = await writeKeys(client, namespace, some, new Map(), reason);
         if (failure !== undefined) throw failure;
       };
-      await tell(batch, dryRun ? undefined : await refusalsOf(batch, write));
+      await tell(batch, dryRun ? undefined : await rejectionsOf(batch, write));
     }
   }
 
@@ -153,13 +153,13 @@ export class Restoration {
   async #writeLock(namespace: string, { after, before, outcome }: KeyStep): Promise<void> {
     const { client, dryRun, onStep, reason } = this.#options;
     let problem = before === undefined ? '' : lockProblemOf(before);
-    const refusals = await refusalsOf(dryRun || problem !== '' ? [] : [after], async (then) => {
+    const rejections = await rejectionsOf(dryRun || problem !== '' ? [] : [after], async (then) => {
       const compare = { [after.put]: before?.version ?? 0 };
       const { succeeded } = await client.config.txn({ namespace, compare, then, checkSchema: false, reason });
       if (!succeeded) problem = 'it is a lock, and changed during the restore';
     });
     const step = { kind: 'key', namespace, name: after.put, problem } as const;
-    await onStep({ ...step, outcome: problem === '' ? keyOutcomes[outcome] : 'skipped' }, refusals.get(after));
+    await onStep({ ...step, outcome: problem === '' ? keyOutcomes[outcome] : 'skipped' }, rejections.get(after));
   }
 
   async #writeInstances(): Promise<void> {
@@ -181,23 +181,23 @@ export class Restoration {
     });
     const changes = steps.filter(({ step }) => step.outcome === 'added' || step.outcome === 'changed');
     const write = async (some: readonly (typeof steps)[number][]): Promise<void> => {
-      // With these conditions, no process loses an id that it has taken meanwhile.
+      // The preconditions protect ids that a process has registered since the read.
       const instances = some.map(({ before, instance }) => ({
         ...inputOf(instance),
         ...(before === undefined ? { ifAbsent: true } : { ifIncarnation: before.incarnation }),
       }));
       await client.batchRegister({ instances, lifetime: { persistent: true } });
     };
-    const refusals = dryRun ? undefined : await refusalsOf(changes, write);
-    for (const each of steps) await onStep(each.step, refusals?.get(each));
+    const rejections = dryRun ? undefined : await rejectionsOf(changes, write);
+    for (const each of steps) await onStep(each.step, rejections?.get(each));
   }
 
-  /** What is registered now of the services of these instances. */
+  /** Reads the current instances of the services in `wanted`. */
   async #registeredOf(wanted: readonly Instance[]): Promise<ReadonlyMap<string, Instance>> {
     const all = new Map<string, Instance>();
     const services = [...new Map(wanted.map((instance) => [serviceOf(instance), instance])).values()];
-    for (let at = 0; at < services.length; at += bounds.servicesMax) {
-      const some = services.slice(at, at + bounds.servicesMax);
+    for (let at = 0; at < services.length; at += limits.servicesMax) {
+      const some = services.slice(at, at + limits.servicesMax);
       const found = await Promise.all(some.map((each) => this.#registered(each)));
       for (const { registered } of found) for (const [name, instance] of registered) all.set(name, instance);
       this.#service = found.at(-1);
@@ -221,25 +221,29 @@ function lockProblemOf(present: ConfigEntry): string {
   return exactFlagsOf(present) === semaphoreFlags ? 'it lists the current holders of a semaphore' : '';
 }
 
-type Refusals<T> = ReadonlyMap<T, CliError>;
+type Rejections<T> = ReadonlyMap<T, CliError>;
 
-/** What is wrong with a record, not with the cluster. */
-const refusalCodes: ReadonlySet<number> = new Set([exitCodes.usage, exitCodes.denied, exitCodes.conflict]);
+/** Exit codes that indicate a problem with a record rather than the cluster. */
+const rejectionCodes: ReadonlySet<number> = new Set([exitCodes.usage, exitCodes.denied, exitCodes.conflict]);
 
-/** Writes what the cluster takes. It refuses a batch as a whole, so that is halved until the reason stands alone. */
-async function refusalsOf<T>(batch: readonly T[], write: (some: readonly T[]) => Promise<void>): Promise<Refusals<T>> {
+/** Writes a batch and returns the rejected records. Batches fail as a whole, so a rejected one is bisected. */
+async function rejectionsOf<T>(
+  batch: readonly T[],
+  write: (some: readonly T[]) => Promise<void>,
+): Promise<Rejections<T>> {
   const [first] = batch;
   if (first === undefined) return new Map();
   try {
     await write(batch);
     return new Map();
   } catch (error) {
-    const refusal = error instanceof ClientError ? cliErrorOf(error) : error;
-    if (!(refusal instanceof CliError) || !refusalCodes.has(refusal.exitCode) || refusal.mayHaveApplied) throw refusal;
-    if (batch.length === 1) return new Map([[first, refusal]]);
+    const rejection = error instanceof ClientError ? cliErrorOf(error) : error;
+    if (!(rejection instanceof CliError) || !rejectionCodes.has(rejection.exitCode) || rejection.mayHaveApplied)
+      throw rejection;
+    if (batch.length === 1) return new Map([[first, rejection]]);
     const half = Math.ceil(batch.length / 2);
-    const before = await refusalsOf(batch.slice(0, half), write);
-    return new Map([...before, ...(await refusalsOf(batch.slice(half), write))]);
+    const before = await rejectionsOf(batch.slice(0, half), write);
+    return new Map([...before, ...(await rejectionsOf(batch.slice(half), write))]);
   }
 }
 
@@ -257,7 +261,7 @@ function outcomeOf(instance: Instance, before: Instance | undefined): Step['outc
   return isDeepStrictEqual(inputOf(before), inputOf(instance)) ? 'unchanged' : 'changed';
 }
 
-/** What its owner has registered. */
+/** The fields that the instance's owner registered. */
 function inputOf(instance: Instance): InstanceInput {
   const { check, consul, endpoints, id, metadata, moreChecks, namespace, region, service, status } = instance;
   const { tags, version, weight, zone } = instance;
@@ -272,7 +276,7 @@ function inputOf(instance: Instance): InstanceInput {
     metadata,
     region,
     zone,
-    // A status that this version does not know needs a feature level that it refuses.
+    // An unknown status implies a newer feature level, and such backups are rejected earlier.
     ...(status === 'unrecognised' ? {} : { status }),
     ...(check === undefined ? {} : { check }),
     ...(moreChecks === undefined ? {} : { moreChecks }),

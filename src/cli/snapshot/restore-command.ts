@@ -4,13 +4,13 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { newCluster } from './restore-new-cluster.ts';
 import { intoRunning } from './restore-into-running.ts';
 
-/** One way to restore, which an option chooses. */
+/** A restore mode, selected by an option. */
 export interface RestoreForm {
-  /** As commander names its value. */
+  /** Commander's attribute name for the option. */
   readonly name: string;
-  /** As the user writes it. */
+  /** The option as the user types it. */
   readonly flag: string;
-  /** The one that chooses it, and those that only this form has. */
+  /** The selecting option, and the options specific to this mode. */
   readonly options: readonly (readonly [flags: string, text: string])[];
   readonly run: (context: CliContext, file: string, flags: Readonly<Record<string, unknown>>) => Promise<void>;
 }
@@ -26,7 +26,7 @@ Examples:
 export function addRestoreCommand(snapshot: Command, io: CliIo): void {
   const restore = snapshot
     .command('restore')
-    .summary('bring back what a backup holds')
+    .summary('restore from a backup')
     .description('Checks a backup and restores what it holds.')
     .argument('<file>', 'a backup');
   for (const [flags, text] of forms.flatMap(({ options }) => options)) restore.option(flags, text);
@@ -46,13 +46,12 @@ export function addRestoreCommand(snapshot: Command, io: CliIo): void {
 function chosenForm(flags: Readonly<Record<string, unknown>>): RestoreForm {
   const [form, other] = forms.filter(({ name }) => flags[name] !== undefined);
   if (form !== undefined && other === undefined) return form;
-  const problem =
-    form === undefined ? 'the command does not say where to restore to' : 'only one place can be restored to';
+  const problem = form === undefined ? 'the restore target is missing' : 'only one restore target is allowed';
   const hint = `choose ${forms.map(({ flag }) => flag).join(' or ')}; see \`rollcall snapshot restore --help\``;
   throw new CliError(exitCodes.usage, problem, hint);
 }
 
-/** An option that has no effect may be one that the user relies on. */
+/** Rejects options of other modes instead of ignoring them, because the user may rely on them. */
 function checkOptions(restore: Command, form: RestoreForm): void {
   const others = forms.filter((each) => each !== form).flatMap(({ options }) => options.map(([flags]) => flags));
   const given = restore.options.find(

@@ -16,7 +16,7 @@ interface Flags {
 const neverRestored =
   'note: --into-running never restores sessions, locks, drains, routes, other clusters, access rules, tokens or history';
 
-/** Settings and persistent instances go into a cluster that serves, by the writes that anybody could send. */
+/** Restores settings and persistent instances into a running cluster, using ordinary writes. */
 export const intoRunning: RestoreForm = {
   name: 'intoRunning',
   flag: '--into-running',
@@ -24,7 +24,7 @@ export const intoRunning: RestoreForm = {
     ['--into-running', 'write settings and persistent instances into the running cluster; everything else there stays'],
     ['--keys <prefix>', 'only keys that begin with this'],
     ['--services <prefix>', 'only instances of services that begin with this'],
-    ['--reason <text>', 'why, for the history of the keys'],
+    ['--reason <text>', 'reason for the change, shown in the key history'],
   ],
   run: restoreIntoRunning,
 };
@@ -36,18 +36,18 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     import('./snapshot-content.ts'),
     import('./restoration.ts'),
   ]);
-  // Nothing is written from a backup that turns out to be damaged at its end.
+  // Verify the whole backup first, so that nothing is written from a corrupt one.
   const { head } = await contentOf(chunksOf(file, context), file);
   const dryRun = flags.dryRun === true;
   const changes: Change[] = [];
   const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, skipped: 0, refused: 0 };
-  let firstRefusal: CliError | undefined;
-  const onStep = async (step: Step, refusal: CliError | undefined): Promise<void> => {
-    const outcome = refusal === undefined ? step.outcome : 'refused';
-    firstRefusal ??= refusal;
+  let firstRejection: CliError | undefined;
+  const onStep = async (step: Step, rejection: CliError | undefined): Promise<void> => {
+    const outcome = rejection === undefined ? step.outcome : 'refused';
+    firstRejection ??= rejection;
     counts[outcome] += 1;
     if (outcome === 'unchanged') return;
-    const change: Change = { ...step, outcome, problem: refusal?.message ?? step.problem ?? '' };
+    const change: Change = { ...step, outcome, problem: rejection?.message ?? step.problem ?? '' };
     if (output.format === 'json') changes.push(change);
     else await output.lines([lineOf(change)]);
   };
@@ -73,7 +73,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
       onStep,
       reason: flags.reason ?? `restored from the backup of revision ${head.revision}`,
       namespace: context.namespaceGiven ? context.namespace : undefined,
-      // Who names a prefix of one kind does not want all of the other.
+      // A prefix for only one kind of record excludes the other kind.
       keys: flags.keys ?? (flags.services === undefined ? '' : undefined),
       services: flags.services ?? (flags.keys === undefined ? '' : undefined),
     });
@@ -90,13 +90,13 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     }
   });
   await tell(leftOut);
-  if (firstRefusal === undefined) return;
+  if (firstRejection === undefined) return;
   const hint = 'the lines that begin with ! say why; restore the rest with --keys or --services';
   throw new CliError(
-    firstRefusal.exitCode,
-    `the cluster refused ${counted(counts.refused, 'record')}`,
+    firstRejection.exitCode,
+    `the cluster rejected ${counted(counts.refused, 'record')}`,
     hint,
-    firstRefusal,
+    firstRejection,
   );
 }
 

@@ -13,7 +13,7 @@ interface Flags {
   readonly dryRun?: true;
 }
 
-/** All of a backup becomes the first member of a new cluster. */
+/** Restores a full backup as the first member of a new cluster. */
 export const newCluster: RestoreForm = {
   name: 'config',
   flag: '--config',
@@ -43,7 +43,7 @@ async function restoreNewCluster(
     }
     const time = new Date(head.timeMs).toISOString();
     output.message(`${file} has ${counts.instances} instances and ${counts.keys} keys, as of ${time}.`);
-    output.message('What the cluster acknowledged after that is not in it.');
+    output.message('It lacks any writes that the cluster acknowledged after that.');
     const { readBackupState } = await import('../../server/former-state.ts');
     const former = await readBackupState(resolve(io.workingDirectory, file));
     check(former);

@@ -1,9 +1,9 @@
 import type { JsonFields } from '../output/json-documents.ts';
 
-/** What the restore changes, or leaves to a running process. */
+/** A record that the restore changes, or leaves to a running process. */
 export type Change = JsonFields<'rollcall.snapshot-restore.v1'>['changes'][number];
 
-/** What a record of the backup means for the cluster. */
+/** The planned outcome for one record of the backup. */
 export interface Step extends Omit<Change, 'outcome' | 'problem'> {
   readonly outcome: Exclude<Change['outcome'], 'refused'> | 'unchanged';
   /** Why it is skipped. */

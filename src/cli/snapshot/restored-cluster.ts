@@ -29,7 +29,7 @@ export async function showRestored(
   if (rows.length > 0) await output.table(['WHAT', 'NAME', 'DETAILS'], rows);
   const size = `${counted(instances, 'instance')} of ${counted(services, 'service')}`;
   output.message(`made cluster ${clusterId} in ${dataDirectory}, with ${size}`);
-  if (formerFolder !== '') output.message(`what was in that directory is in its folder ${formerFolder}`);
+  if (formerFolder !== '') output.message(`the old contents of that directory were moved to ${formerFolder}`);
   if (removedIds.length > 0) output.message(`removed ids, which can never be used again: ${removedIds.join(', ')}`);
   const join = `rollcall serve --config FILE --join ${joinAddress}`;
   const lines = [
@@ -45,7 +45,7 @@ export async function showRestored(
   }
 }
 
-/** The state that a command is about to bring back. */
+/** Summarizes the size of the state to restore. */
 export function sizeOf(registry: NewCluster['registry']): string {
   const { instances, services } = registry.counts();
   return `${counted(instances, 'instance')} of ${counted(services, 'service')}`;

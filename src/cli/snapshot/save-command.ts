@@ -29,11 +29,11 @@ export function addSaveCommand(snapshot: Command, io: CliIo): void {
     .summary('write a backup of the cluster to a file')
     .description(
       'Writes everything that the cluster has acknowledged to a file that only you can read, and checks it. The ' +
-        'cluster keeps serving meanwhile. The file holds secret settings and hashes of tokens. You need the right ' +
+        'cluster keeps serving meanwhile. The file holds secret settings and token hashes. You need the permission ' +
         '`admin`.',
     )
     .argument('<file>', 'the new file, - for standard output')
-    .option('--force', 'replace a file of this name')
+    .option('--force', 'overwrite an existing file')
     .option('--stale', 'save the state of one member, even without a leader; it may lack the latest writes')
     .addHelpText('after', examples)
     .action(async (file: string, flags: Flags, command: Command) => {
@@ -78,12 +78,12 @@ async function saveToOutput(context: CliContext, flags: Flags): Promise<void> {
       save(context, client, { file: 'the backup', ...flags }, (bytes) => output.data(bytes), gone),
     );
   } catch (error) {
-    // The reader of the output has gone: no failure, as with every command.
+    // As in every command, a closed pipe is not a failure.
     if (!gone.aborted) throw error;
   }
 }
 
-/** Reads a backup and checks it on the way, so that a bad one is noticed while a good one can still be made. */
+/** Verifies the backup while downloading, so that a bad one is noticed while a good one can still be made. */
 async function save(
   { io, output }: CliContext,
   client: RollcallClient,
@@ -112,7 +112,7 @@ async function save(
 async function checkPlace(path: string, file: string, replaces: boolean): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (found === undefined) return;
-  // To replace a device or a pipe would break what others use.
+  // Replacing a device or a pipe would break its other users.
   if (!found.isFile()) {
     const hint = found.isDirectory() ? `name a file in it: ${basename(path)}/backup.rollcall` : 'name a file, or -';
     throw new CliError(exitCodes.usage, `${file} is not a file`, hint, { field: 'file' });

@@ -9,7 +9,7 @@ import type { StateChange } from '../../core/storage/state/state-store.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
-/** How many there are of each kind. */
+/** Record counts by kind. */
 export type SnapshotCounts = JsonFields<'rollcall.snapshot.v1'>['counts'];
 
 export interface SnapshotContent {
@@ -18,7 +18,7 @@ export interface SnapshotContent {
   readonly counts: SnapshotCounts;
 }
 
-/** Reads a whole backup, checks all of it, and holds next to nothing of it. @param file As the user named it. */
+/** Verifies and summarizes a backup as a stream, in little memory. @param file Its name, for messages. */
 export async function contentOf(chunks: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotContent> {
   let bytes = 0;
   async function* measured(): AsyncGenerator<Uint8Array, void, undefined> {
@@ -32,7 +32,7 @@ export async function contentOf(chunks: AsyncIterable<Uint8Array>, file: string)
   return { head, bytes, counts: counter.counts };
 }
 
-/** Calls `take` with the pairs in the order of their keys. Nothing is certain of them before it resolves. */
+/** Calls `take` with each pair, in key order. The pairs are unverified until the promise resolves. */
 export async function eachPair(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
@@ -55,7 +55,7 @@ export async function eachPair(
     const { advice, offset, problem } = error;
     throw badFile(`${file}, byte ${offset}: ${problem}`, `${advice.slice(0, 1).toLowerCase()}${advice.slice(1)}`);
   }
-  if (head === undefined) throw badFile(`${file} has no head`, 'use another backup');
+  if (head === undefined) throw badFile(`${file} has no header`, 'use another backup');
   return { head };
 }
 
@@ -70,7 +70,7 @@ function badFile(problem: string, hint: string): CliError {
   return new CliError(exitCodes.usage, problem, hint, { field: 'file' });
 }
 
-/** Records of tables that people count, by table and scope. The scope of a key also names its namespace. */
+/** The table records to count, by table and scope. The scope of a key also includes its namespace. */
 const kinds: Readonly<Record<string, 'keys' | 'locks' | 'roles' | 'tokens'>> = {
   [`${configTableName}/=`]: 'keys',
   [`${lockTableName}/held`]: 'locks',
@@ -101,7 +101,7 @@ class Counter {
       const { namespace, service } = parsed.name;
       counts.instances += 1;
       if (metaOf(value).leaseId === 0) counts.persistentInstances += 1;
-      // Those of a service follow each other.
+      // The instances of a service are adjacent.
       if (this.#service !== `${namespace}/${service}`) counts.services += 1;
       this.#service = `${namespace}/${service}`;
     } else if (parsed.kind === 'table-record') {

@@ -2,7 +2,7 @@ import type { Output } from '../output/output.ts';
 import { formatBytes } from '../values.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 
-/** Programs get all that is known of a backup, people the message. */
+/** Prints the full backup summary in JSON mode, and otherwise the message. */
 export async function tellContent(
   output: Output,
   file: string,

@@ -1,4 +1,4 @@
-// `import` and `export`: what a sync does, once.
+// `import` and `export`: a one-time sync.
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RegistryConfig } from '../../sync/config.ts';
@@ -66,12 +66,12 @@ export function addExportCommand(program: Command, io: CliIo): void {
 
 function withCopyOptions(command: Command): Command {
   return command
-    .option('--config <file>', 'the file of a sync, for credentials and names')
-    .option('--service <name>', 'only this service, or its beginning and *; may be repeated', collecting(String))
-    .option('--scope <text>', 'the part of the registry, such as a namespace of Kubernetes')
-    .option('--name <name>', 'marks the copies (default: the kind)')
+    .option('--config <file>', 'sync configuration file, for credentials and names')
+    .option('--service <name>', 'only this service, or a prefix followed by *; may be repeated', collecting(String))
+    .option('--scope <text>', 'the part of the registry, such as a Kubernetes namespace')
+    .option('--name <name>', 'label for the copies (default: the kind)')
     .option('--prune', 'remove earlier copies whose originals are gone')
-    .option('--dry-run', 'say what would change, and change nothing');
+    .option('--dry-run', 'show what would change, and change nothing');
 }
 
 async function copy(context: CliContext, direction: Direction, flags: CopyFlags): Promise<void> {

@@ -3,7 +3,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainSelector } from '../../client/types.ts';
 
-/** Where the originals are of those among the chosen instances that are copies. None if the caller may not read. */
+/** The origins of the selected instances that are synced copies. Empty if the caller lacks read permission. */
 export async function originsOf(
   client: RollcallClient,
   { namespace, service }: { readonly namespace: string; readonly service: string },

@@ -19,7 +19,7 @@ interface IstioFlags {
   readonly endpoint?: string;
 }
 
-/** As many as one answer has. */
+/** The limit of one Resolve response. */
 const endpointsMax = 1_000;
 const istioProtocols = ['http', 'https', 'grpc', 'http2', 'mongo', 'tls'];
 const labelValue = /^[A-Za-z0-9](?:[\w.-]{0,61}[A-Za-z0-9])?$/;
@@ -27,10 +27,10 @@ const labelValue = /^[A-Za-z0-9](?:[\w.-]{0,61}[A-Za-z0-9])?$/;
 export function addIstioCommand(parent: Command, io: CliIo): void {
   const istio = parent
     .command('istio <service>')
-    .summary('print a service as a ServiceEntry of Istio')
+    .summary('print a service as an Istio ServiceEntry')
     .description(
       'Prints the instances that can be called now as a ServiceEntry, for kubectl. If there are none, it prints ' +
-        'nothing and ends with 3, so that the former entry stays.',
+        'nothing and exits with 3, so that the previous entry stays.',
     )
     .option('--host <name>', 'the name that programs in the mesh call (default: SERVICE.rollcall)')
     .option('--port <number>', 'the port that they call', (text) => parseInteger(text, 1), 80)
@@ -58,7 +58,7 @@ export function addIstioCommand(parent: Command, io: CliIo): void {
       const entry = serviceEntry(name, endpoints, instances, flags);
       if (output.format === 'json') return output.lines([printableJson(JSON.stringify(entry))]);
       const { stringify } = await import('yaml');
-      // kubectl reads YAML 1.1, in which a version such as "on" would be no text.
+      // kubectl reads YAML 1.1, in which a version such as "on" would be a boolean.
       return output.data(stringify(entry, { version: '1.1' }));
     });
 }
@@ -84,7 +84,7 @@ function serviceEntry(
       resolution: endpoints.every(({ address }) => isIP(address) !== 0) ? 'STATIC' : 'DNS',
       ports: [{ number: port, name: protocol, protocol: protocol.toUpperCase() }],
       endpoints: endpoints.map(({ address, id, port: own, version, weight, zone }) => {
-        // Istio knows a zone only within a region.
+        // Istio accepts a zone only within a region.
         const locality = [regions.get(id) ?? '', zone].join('/').replace(/\/$/, '');
         return {
           address,

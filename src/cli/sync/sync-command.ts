@@ -29,7 +29,7 @@ interface SyncFlags {
 export function addSyncCommand(program: Command, io: CliIo): void {
   const sync = program
     .command('sync')
-    .summary('keep services equal with another registry')
+    .summary('synchronize services with another registry')
     .description(
       'Copies instances between Rollcall and Consul, Kubernetes, Eureka, Nacos, ZooKeeper or etcd, until SIGINT or ' +
         'SIGTERM. The copies stay when it ends. cluster-configs/sync.yaml is an example with comments.',
@@ -68,7 +68,7 @@ function addRemoveCommand(sync: Command, io: CliIo): void {
     )
     .option('--config <file>', configText)
     .option('--take-over', takeOverText)
-    .option('--dry-run', 'say what would be removed, and change nothing')
+    .option('--dry-run', 'show what would be removed, and change nothing')
     .addHelpText('after', removeExamples)
     .action(async (name: string) => {
       const flags = remove.optsWithGlobals<SyncFlags>();
@@ -91,5 +91,5 @@ function addRemoveCommand(sync: Command, io: CliIo): void {
 function configFile({ config }: SyncFlags): string {
   if (config !== undefined) return config;
   const hint = 'add --config with a file such as cluster-configs/sync.yaml';
-  throw new CliError(exitCodes.usage, 'the file of the sync is missing', hint, { field: 'config' });
+  throw new CliError(exitCodes.usage, 'the sync configuration file is missing', hint, { field: 'config' });
 }

@@ -19,11 +19,11 @@ Examples:
   rollcall sync status
   rollcall sync status consul --output json`;
 
-/** Services that one line names. */
+/** Maximum number of services listed by name. */
 const namedMax = 10;
 
 interface SeenSync extends SyncStatus {
-  /** The process that works for it; null: none. */
+  /** The process that runs the sync; null: none. */
   readonly runsAt: string | null;
   readonly standby: number;
 }
@@ -31,9 +31,9 @@ interface SeenSync extends SyncStatus {
 export function addStatusCommand(sync: Command, io: CliIo): void {
   const status = sync
     .command('status [name]')
-    .summary('say what is copied, what is left out, and how old it is')
+    .summary('show the status of each sync')
     .description(
-      'Says for each registry what is copied from and to it, what is left out and why, and how old the copies are. ' +
+      'Shows for each registry what is copied from and to it, what is left out and why, and how old the copies are. ' +
         'The exit code is 1 if a sync does not run or copies nothing.',
     )
     .addHelpText('after', examples)
@@ -52,7 +52,7 @@ export function addStatusCommand(sync: Command, io: CliIo): void {
         });
       if (name !== undefined && syncs.length === 0) {
         const hint = '`rollcall sync status` lists all';
-        throw new CliError(exitCodes.notFound, `no sync has worked for ${name}`, hint, { reason: 'UNKNOWN_KEY' });
+        throw new CliError(exitCodes.notFound, `no sync has run for ${name}`, hint, { reason: 'UNKNOWN_KEY' });
       }
       const nowMs = new SystemClock().wallMs();
       if (output.format === 'json') await output.json('rollcall.sync-status.v1', { syncs });
@@ -72,7 +72,7 @@ function linesOf({ directions, kind, name, namespace, runsAt, standby, url }: Se
   const others = standby === 0 ? '' : `; ${standby} more ${standby === 1 ? 'waits' : 'wait'}`;
   return [
     `${name}: ${kind} at ${url}${namespace === 'default' ? '' : `, namespace ${namespace} here`}`,
-    `  ${runsAt === null ? 'no process works for it' : `runs on ${runsAt}${others}`}`,
+    `  ${runsAt === null ? 'not running' : `runs on ${runsAt}${others}`}`,
     ...directions.flatMap((each) => {
       const counts = `${counted(each.copies, 'instance')} of ${counted(each.services, 'service')}`;
       return [

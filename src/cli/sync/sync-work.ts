@@ -1,4 +1,4 @@
-// What the commands that reach other registries share.
+// Shared helpers of the `sync`, `import` and `export` commands.
 import { FileError } from '../../base/text/file-text.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RegistryConfig, SyncConfig } from '../../sync/config.ts';
@@ -7,7 +7,7 @@ import type { OnceOptions } from '../../sync/once.ts';
 import { type CliContext, type CliIo, withAnswers } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
-export const takeOverText = 'take the copies that another cluster of Rollcall has made';
+export const takeOverText = 'take over copies that another Rollcall cluster made';
 
 export async function loadConfig(file: string, { environment, workingDirectory }: CliIo): Promise<SyncConfig> {
   const { loadSyncConfig } = await import('../../sync/config.ts');
@@ -38,10 +38,12 @@ export function workOnce<Result>(
     }
     if (error instanceof ClientError && error.reason === 'LOCKED') {
       const hint = 'stop it first; `rollcall sync status` says where it runs';
-      throw new CliError(exitCodes.conflict, `a sync works for ${config.name}`, hint, { reason: 'LOCKED' });
+      throw new CliError(exitCodes.conflict, `a sync for ${config.name} is already running`, hint, {
+        reason: 'LOCKED',
+      });
     }
     if (!(error instanceof SyncError)) throw error;
-    const hint = 'correct that and run the command again: it goes on where it has stopped';
+    const hint = 'correct that and run the command again: it resumes where it stopped';
     throw new CliError(exitCodes.other, error.message, hint, { reason: 'REGISTRY_FAILED' });
   });
 }

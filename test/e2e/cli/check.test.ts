@@ -55,7 +55,7 @@ describe('checks', () => {
     'udp://h:1',
     'tcp://::1:1',
   ])('refuses "%s"', (text) => {
-    expect(() => parseCheck(text)).toThrow(/is no check; write e.g. http:/);
+    expect(() => parseCheck(text)).toThrow(/is invalid; write e.g. http:/);
   });
 
   it('takes 200 to 399 over HTTP for well', async () => {

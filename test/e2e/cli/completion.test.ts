@@ -206,7 +206,7 @@ describe('completion', () => {
     const told = [...stdout.matchAll(/'(--[\w-]+:(?:[^']|'\\'')*)'/g)].map(([, each = '']) => each);
     expect(told.length).toBeGreaterThan(100);
     expect(told).toContain('--min-revision:wait until the member that answers has this revision');
-    expect(told).toContain('--stale:answer from one member alone, even without a leader; says how old it may be');
+    expect(told).toContain('--stale:read from a single member, even without a leader; reports the maximum age');
     expect(told.filter((each) => each.split(':').slice(1).join(':').length > 83 + each.split("'").length)).toEqual([]);
   });
 

@@ -57,7 +57,7 @@ describe('rollcall config get', () => {
     writeFileSync(scratch.file('bytes'), Buffer.from([0, 1]));
     await told('set', 'bytes', '--file', scratch.file('bytes'));
     expect(await onTerminal('get', 'bytes')).toMatch(
-      /^error: the value of bytes is no text \(2 B\)\nnext: .+ > FILE\n$/,
+      /^error: the value of bytes is binary \(2 B\)\nnext: .+ > FILE\n$/,
     );
   });
 
@@ -193,7 +193,7 @@ describe('a secret', () => {
 describe('rollcall config set', () => {
   it('takes a value from standard input, or behind --, and says if echo has ended it', async () => {
     const { stderr } = await cliWith('x\n', 'config', 'set', 'a', '-');
-    expect(stderr).toContain('the value ends with a line end');
+    expect(stderr).toContain('the value ends with a newline');
     expect(await told('get', 'a')).toBe('x\n');
     await told('set', 'a', '--', '--verbose');
     expect(await told('get', 'a')).toBe('--verbose');

@@ -151,7 +151,7 @@ describe('rollcall config export', () => {
     await cli('config', 'set', 'web/a', '1');
     const { exitCode, stderr, stdout } = await cli('config', 'export', '--format', 'env');
     expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
-    expect(stderr).toContain('error: web/a cannot stand in a .env file: "web/a" is no name there\n');
+    expect(stderr).toContain('error: web/a cannot be put in a .env file: "web/a" is not a valid variable name\n');
   });
 
   it('in docker has the values that `docker run --env-file` gives to a container', async (context) => {

@@ -68,7 +68,7 @@ describe('a token that programs have already', () => {
       const again = await cliWith(text, 'token', 'create', name, '--file', '-');
       expect([again.exitCode, again.stderr]).toEqual([
         exitCodes.conflict,
-        expect.stringContaining('this token exists already, as token:first'),
+        expect.stringContaining('this token already exists, as token:first'),
       ]);
     }
   });

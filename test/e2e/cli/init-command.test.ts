@@ -13,8 +13,8 @@ afterAll(() => scratch.remove());
 
 describe('rollcall init', () => {
   it.each([
-    ['a', 'is no member'],
-    ['a-=h', 'is no member'],
+    ['a', 'is not ID=HOST'],
+    ['a-=h', 'is not ID=HOST'],
     ['a=h,a=i', 'named twice'],
     ['a=h:65534', 'the port of a must be 1 to 65533'],
     ['a=h:0', 'the port of a must be 1 to 65533'],
@@ -120,12 +120,12 @@ describe('rollcall certs rotate', () => {
       expect([exitCode, stderr]).toEqual([exitCodes.conflict, expect.stringContaining(problem)]);
       expect(trusted.map(text).join('')).toBe(files);
     };
-    await refused(['--renew'], 'no authority is being replaced');
-    await refused(['--finish'], 'no authority is being replaced');
+    await refused(['--renew'], 'no CA rotation is in progress');
+    await refused(['--finish'], 'no CA rotation is in progress');
 
     expect((await certs('rotate')).stdout).toContain('rollcall certs rotate --renew');
     expect(trusted.map(authoritiesIn)).toEqual([2, 2, 2]);
-    await refused([], 'being replaced already');
+    await refused([], 'rotation is already in progress');
     // Some may not trust the new authorities yet.
     await certs('renew');
     expect((await certs('client', 'web')).stdout).toMatch(/web +client +\S+ +old/);
@@ -137,7 +137,7 @@ describe('rollcall certs rotate', () => {
     expect(stdout).toMatch(
       /^NAME +KIND +EXPIRES +AUTHORITY +FOLDER\na +member +\S+ +new .+\noperator +client +\S+ +new/,
     );
-    await refused([], 'being replaced already');
+    await refused([], 'rotation is already in progress');
 
     expect((await certs('rotate', '--finish')).exitCode).toBe(exitCodes.ok);
     expect(trusted.map(authoritiesIn)).toEqual([1, 1, 1]);
@@ -147,7 +147,7 @@ describe('rollcall certs rotate', () => {
       true,
     ]);
     expect((await certs('list')).stdout).not.toContain('AUTHORITY');
-    await refused(['--finish'], 'no authority is being replaced\nnext: if you have just finished, all is done;');
+    await refused(['--finish'], 'no CA rotation is in progress\nnext: if you have just finished, all is done;');
   });
 
   it('finishes only when the last certificate of an old authority is renewed', async () => {

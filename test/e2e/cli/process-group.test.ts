@@ -88,7 +88,7 @@ describe('what a command has started', () => {
     const worker = await workerOf(each);
     expect(await each.exitCode).toBe(0);
     expect(isRunning(worker)).toBe(true);
-    expect(each.stderr).toContain('/bin/sh has ended, but not all that it started');
+    expect(each.stderr).toContain('/bin/sh has exited, but processes that it started still run');
     process.kill(worker);
   });
 });

@@ -168,7 +168,12 @@ describe('rollcall run --with-config', () => {
       /error: the key a\/b and a-b would both be \$A_B/,
     ],
     ['a key that run sets itself', { port: '1' }, [], /error: the key port would replace \$PORT/],
-    ['a key outside the directory', { '../x': '1' }, ['--config-files', 'x'], /error: the key \.\.\/x is no name/],
+    [
+      'a key outside the directory',
+      { '../x': '1' },
+      ['--config-files', 'x'],
+      /error: the key \.\.\/x is not a valid file name/,
+    ],
   ])('does not start the command with %s', async (_, values, args, told) => {
     const service = newService();
     await client.config.txn({

@@ -103,7 +103,7 @@ describe('rollcall snapshot save', () => {
     expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout }))).toBe(exitCodes.ok);
     const file = scratch.file('piped');
     writeFileSync(file, stdout.read() as Buffer);
-    expect(await told('verify', file)).toContain('piped is whole: revision');
+    expect(await told('verify', file)).toContain('piped is intact: revision');
     const terminal = Object.assign(new Captured(), { isTTY: true });
     expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout: terminal }))).toBe(exitCodes.usage);
     expect(terminal.text).toBe('');
@@ -250,7 +250,7 @@ describe('rollcall snapshot restore', () => {
       ),
     ]);
     expect(stderr).toContain('1 added, 0 changed, 0 unchanged\n');
-    expect(stderr).toContain('error: the cluster refused 1 record\nnext: ');
+    expect(stderr).toContain('error: the cluster rejected 1 record\nnext: ');
     const { instances } = await client.discover({ namespace, service: 'db' });
     expect(instances.map(({ id, leaseId }) => [id, leaseId === 0])).toEqual([
       ['a', true],

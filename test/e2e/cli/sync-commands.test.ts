@@ -126,7 +126,7 @@ describe('rollcall sync', () => {
     await stop(second);
     expect(await rollcall('sync', 'status')).toMatchObject({
       exitCode: 1,
-      stdout: expect.stringContaining('no process'),
+      stdout: expect.stringContaining('not running'),
     });
     expect((await rollcall('sync', 'remove', 'both', '--config', file)).stdout).toContain('removed 2 copies to both');
     expect(await calledThere('web')).toEqual(['old', 'portless']);

@@ -241,7 +241,7 @@ describe('cluster transfer', () => {
     const { exitCode, stderr } = await cluster('transfer', 'b');
     expect([exitCode, admin.transfers.length]).toEqual([exitCodes.unavailable, 1]);
     expect(stderr).toBe(
-      'error: b did not take over; a goes on\nnext: see how far the other members are: `rollcall cluster status`\n',
+      'error: b did not take over; a goes on\nnext: check the lag of the other members: `rollcall cluster status`\n',
     );
   });
 });

@@ -103,10 +103,7 @@ describe('files of instances', () => {
     [`instances: [1]\nmore: 1`, /^f\.yaml:2: more: is not allowed next to `instances`; remove it$/],
     ['instances: [1]', /^f\.yaml:1: instances\[0\]: write an instance, with service, id and endpoints$/],
     ['instances: 1', /^f\.yaml:1: instances: write a list$/],
-    [
-      `${one}check: http://h/`,
-      /^f\.yaml:4: check: "http:\/\/h\/" is no check by the members; write .+ from the endpoint/,
-    ],
+    [`${one}check: http://h/`, /^f\.yaml:4: check: "http:\/\/h\/" is not a health check; write .+ from the endpoint/],
     [`${one}check: { kind: icmp }`, /^f\.yaml:4: check\.kind: write tcp, http, grpc, ttl or host$/],
     [`${one}moreChecks: [tcp, { kind: icmp }]`, /^f\.yaml:4: moreChecks\[1\]\.kind: write tcp/],
     [

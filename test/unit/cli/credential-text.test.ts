@@ -27,7 +27,7 @@ describe('a change of a key that the user may not read', () => {
   };
 
   it('asks whether it is secret only if the user may write it', async () => {
-    await expect(put(true)).rejects.toThrow('nobody knows here whether it is secret');
+    await expect(put(true)).rejects.toThrow('is secret: you have no permission to read it');
     await expect(put(false)).rejects.toThrow('token:ci has no right to configure default/web/x');
   });
 });

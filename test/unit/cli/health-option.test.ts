@@ -19,7 +19,7 @@ it.each([
 it.each(['', 'icmp', 'tcp:80', 'http:healthz', 'http:', 'grpc:', 'http://10.0.0.1/', 'grpc://h:1', 'a=', 'A=tcp'])(
   '--health %j is refused with an example',
   (text) => {
-    expect(() => parseHealth(text)).toThrow(/is no check by the members; write e\.g\. tcp, http:\/healthz or grpc\./);
+    expect(() => parseHealth(text)).toThrow(/is not a health check; write e\.g\. tcp, http:\/healthz or grpc\./);
   },
 );
 

@@ -68,12 +68,12 @@ describe('keys in YAML and JSON', () => {
     ['a:\n', '1: a: has no value; write "" if it is to be empty'],
     ['a: ~\n', '1: a: has no value; write "" if it is to be empty'],
     ['a: {}\n', '1: a: has no value; write "" if it is to be empty'],
-    ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one text, such as '["a", "b"]'`],
+    ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one string, such as '["a", "b"]'`],
     ['a: 1\na: 2\n', '2: a: is there twice in one group of keys; write it once'],
-    ['a/b: 1\na:\n  b: 2\n', '3: a.b: a/b is there twice; write it once'],
-    ['a b: 1\n', '1: a b: "a b" is no key; write 1 to 512 printable ASCII characters without spaces'],
-    ['a: { $value: x, b: 1 }\n', '1: a.b: cannot stand here: .+; write the whole key'],
-    ['a: { $base64: "AA" }\n', '1: a: needs either \\$value with a text, or \\$base64 .+'],
+    ['a/b: 1\na:\n  b: 2\n', '3: a.b: a/b appears twice; write it once'],
+    ['a b: 1\n', '1: a b: "a b" is not a valid key; write 1 to 512 printable ASCII characters without spaces'],
+    ['a: { $value: x, b: 1 }\n', '1: a.b: is not allowed here: .+; write the whole key'],
+    ['a: { $base64: "AA" }\n', '1: a: needs either \\$value with a string, or \\$base64 .+'],
     ['a: { $value: x, $secret: yes }\n', '1: a.\\$secret: write true or false'],
     ['a: \u00a01\n', '1: has a no-break space .+'],
     ['just text\n', '1: holds no keys; write them as .+'],
@@ -101,7 +101,7 @@ describe('keys in an export', () => {
       'left out 1 lock: processes hold them only in Consul',
       'left out 1 empty folder key: keys need no folder here',
     ]);
-    expect(problems(text.replace(base64('1.10'), 'MS4xMA'))).toEqual(['10: [1].value: of web/a is no base64']);
+    expect(problems(text.replace(base64('1.10'), 'MS4xMA'))).toEqual(['10: [1].value: of web/a is not base64']);
   });
 
   it('from the HTTP interface of Consul are the same', () => {
@@ -169,13 +169,13 @@ describe('keys in .env', () => {
     ['A="a\\\\b"', /has \\\\, which programs read differently/],
     ['A="a\\"b"', /has \\", which programs read differently/],
     ['A="\\$5"', /has \\\$, which programs read differently/],
-    ['A="x" y', /goes on behind "/],
+    ['A="x" y', /has text after the closing "/],
     ['A="x', /has no other " at its end/],
-    [`A='it\\'s'`, /goes on behind '/],
+    [`A='it\\'s'`, /has text after the closing '/],
     ['A=“x”', /has the quotes “”/],
-    ['A=`x`', /has back quotes/],
-    ['A', /is no assignment/],
-    ['A: 1', /is no assignment/],
+    ['A=`x`', /has backticks/],
+    ['A', /is not an assignment/],
+    ['A: 1', /is not an assignment/],
     ['A=1\nA=2', /^2: A: A is there twice/],
   ])('are refused in %j, with the form that is clear', (env, problem) => {
     expect(problems(env, 'env').join('\n')).toMatch(problem);
@@ -249,7 +249,9 @@ describe('an export', () => {
   it.each(["it's$5", 'C:\\tmp\\', '\\\\host\\share', `"it's"`, 'a\r\nb'])(
     'in .env refuses %j, which programs would read differently',
     (text) => {
-      expect(() => exportText([entryOf('A', text)], 'env', '')).toThrow('A cannot stand in a .env file: programs read');
+      expect(() => exportText([entryOf('A', text)], 'env', '')).toThrow(
+        'A cannot be put in a .env file: parsers disagree',
+      );
     },
   );
 
@@ -265,7 +267,7 @@ describe('an export', () => {
     ['a\r', 'its value has more than one line'],
     ['a'.repeat(65_534), 'a line has at most 65536 bytes'],
   ])('for `docker run --env-file` refuses what Docker cannot read', (text, why) => {
-    const refusal = `A cannot stand in a file for \`docker run --env-file\`: ${why}`;
+    const refusal = `A cannot be put in a file for \`docker run --env-file\`: ${why}`;
     expect(() => exportText([entryOf('A', text)], 'docker', '')).toThrow(refusal);
   });
 });

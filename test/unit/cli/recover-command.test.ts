@@ -28,12 +28,12 @@ function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): 
 describe('rollcall cluster recover', () => {
   it('takes the best of those that are left', () => {
     expect(refusal([says('b', 7, 100)], 'c', 'd', 'e')).toBe('');
-    expect(refusal([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has more than this member');
+    expect(refusal([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
     // A longer log of an older term can lack what was acknowledged.
     expect(refusal([says('b', 6, 900)], 'c', 'd', 'e')).toBe('');
-    expect(refusal([says('b', 8, 1)], 'c', 'd', 'e')).toBe('b has more than this member');
+    expect(refusal([says('b', 8, 1)], 'c', 'd', 'e')).toBe('b has newer data than this member');
     // Members of a released version do not report the term.
-    expect(refusal([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has more than this member');
+    expect(refusal([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
   });
 
   it('refuses while a majority is there, of this cluster', () => {
@@ -44,6 +44,6 @@ describe('rollcall cluster recover', () => {
   it('wants each silent voter named, and no other', () => {
     expect(refusal([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
     expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b answers, with its data');
-    expect(refusal([], 'x')).toBe('--gone: x is no voter of the cluster');
+    expect(refusal([], 'x')).toBe('--gone: x is not a voter of the cluster');
   });
 });
