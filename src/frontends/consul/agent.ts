@@ -24,12 +24,12 @@ const wordStatuses: ReadonlyMap<string, Status> = new Map([
   ['warn', 'warning'],
   ['fail', 'critical'],
 ]);
-/** What load balancers read. */
+/** Load balancers use these HTTP statuses. */
 const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
 
 /**
- * The calls of a program to the agent on its machine: `agent/`. There are no agents here. A caller on the machine of a
- * member counts as one on the node of that member, any other as one on a node with the name of its address.
+ * Serves `agent/`. Rollcall has no agents: a caller on a member's machine belongs to that member's node, and any other
+ * caller to a node named after its address.
  */
 export class Agent implements Area {
   readonly #parts: AgentParts;
@@ -146,7 +146,7 @@ export class Agent implements Area {
     return { body: undefined };
   }
 
-  /** The worst status of a service on this node, as a status of HTTP. */
+  /** Reports the worst check of a service on this node as the HTTP status. */
   async #health(asked: Asked, [kind, ...rest]: readonly string[]): Promise<Answer | undefined> {
     const name = rest.join('/');
     if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
@@ -185,14 +185,14 @@ export class Agent implements Area {
 
 type AgentService = Omit<Service, 'CreateIndex' | 'ModifyIndex' | 'TaggedAddresses'> & { readonly Datacenter: string };
 
-/** As an agent shows it, which knows nothing of indexes. */
+/** The agent's representation of a service, which has no indexes. */
 function serviceOf({ Node: node, Service: service }: ServiceEntry): AgentService {
   const { CreateIndex: _, ModifyIndex: __, TaggedAddresses: tagged, ...shown } = service;
   const isTagged = Object.keys(tagged).length > 0;
   return { ...shown, ...(isTagged ? { TaggedAddresses: tagged } : {}), Datacenter: node.Datacenter };
 }
 
-/** Why something goes into maintenance. Undefined: it comes back. */
+/** The reason for the maintenance, or undefined if the request ends it. */
 function maintenanceIn(parameters: Parameters): string | undefined {
   if (!parameters.has('enable')) throw new BadRequest('Missing value for enable');
   const reason = parameters.text('reason') || 'Maintenance mode is on: nobody gave a reason';

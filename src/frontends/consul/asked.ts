@@ -11,7 +11,7 @@ export interface Asked {
   /** The name of this cluster, or of another one that the request asks for. */
   readonly datacenter: string;
   readonly request: IncomingMessage;
-  /** Aborted when the client has gone. */
+  /** Aborted when the client disconnects or the response ends. */
   readonly signal: AbortSignal;
   readonly work: ResponseWork;
 }
@@ -23,18 +23,18 @@ export interface Answer {
   readonly body: unknown;
   /** The body has numbers above 2^53 as bigints. */
   readonly isWide?: boolean;
-  /** Undefined: nobody can wait for it. */
+  /** Undefined if the path supports no blocking queries. */
   readonly index?: number;
 }
 
-/** The call failed, and clients may try it again: they take a 500 so. */
+/** Becomes a 500, which clients retry. */
 export class Failed extends Error {}
 
-/** Paths that begin with the same word, such as `health/`. */
+/** Handles the paths with one first segment, such as `health/`. */
 export interface Area {
   /**
-   * @param path What follows that word, decoded. Ids and keys may have slashes.
-   * @returns Undefined: there is no such call.
+   * @param path The decoded rest of the path. Ids and keys may contain slashes.
+   * @returns Undefined for an unknown path.
    */
   answer(asked: Asked, path: string): Promise<Answer | undefined>;
 }
@@ -50,7 +50,7 @@ export class PlainText {
 /** Nothing has the requested id or path. */
 export class Unknown extends Error {}
 
-/** Consul has the call, or a part of it, and Rollcall does not. */
+/** A feature of Consul that Rollcall lacks. */
 export class Unsupported extends Error {}
 
 /** @param what Completes "Rollcall does not answer". */
@@ -58,7 +58,7 @@ export function unsupported(what: string): Unsupported {
   return new Unsupported(`Rollcall does not answer ${what}; docs/consul.md lists what works`);
 }
 
-/** The path has another method. */
+/** The path does not support the request's HTTP method. */
 export class WrongMethod extends Error {
   readonly allowed: string;
 
@@ -74,7 +74,7 @@ export function need(method: 'GET' | 'PUT', { request }: Asked): void {
   if (!isAllowed) throw new WrongMethod(method);
 }
 
-/** @throws Failed for another one than this cluster. '': this one. */
+/** @throws Failed unless the name is empty or this cluster's. */
 export function checkDatacenter(name: string, own: string): void {
   if (name !== '' && name.toLowerCase() !== own) throw new Failed('No path to datacenter');
 }

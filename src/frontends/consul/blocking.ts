@@ -1,26 +1,23 @@
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 
-/**
- * What is added to a revision, so that an index of this cluster is above every one that a client brings from a Consul
- * that was here before.
- */
+/** Added to each revision, so that indexes exceed any that a client still has from a replaced Consul. */
 const indexOffset = 2 ** 40;
 
-/** Never falls, not even after the cluster was restored from a backup. */
+/** Never decreases, even after a restore. */
 export function indexOf(revision: number, { restored }: Pick<Registry, 'restored'>): number {
   return Math.max(revision, restored?.revision ?? 0) + indexOffset;
 }
 
-/** The revision of an index that a client brings. One from elsewhere is that of no change. */
+/** Converts a client's index. An index from another system matches no revision. */
 export function revisionOf(index: number): number {
   return index > indexOffset ? index - indexOffset : Number.MAX_SAFE_INTEGER;
 }
 
-/** Something that a client of Consul can wait for. */
+/** The data that a blocking query waits for. */
 export interface Subject {
   /** Throws unless the caller may read it now. */
   readonly authorize: () => unknown;
-  /** Of its last change. @param since A revision that the caller knows; undefined: none. */
+  /** The revision of its last change. @param since The revision that the client has, if any. */
   revision(since: number | undefined): number;
   /** Resolves when it may have changed after this revision. Rejects with the signal's reason. */
   changed(since: number, signal: AbortSignal): Promise<unknown>;
@@ -41,7 +38,7 @@ export async function untilChanged(
   hold: Hold,
 ): Promise<number> {
   const known = index - indexOffset;
-  // An index from elsewhere says nothing about this cluster. 0 is the revision of one that is still empty.
+  // An index from another cluster means nothing here. Revision 0 is valid: the cluster is empty.
   if (known < 0 || known > state().position.revision) return indexOf(subject.revision(undefined), state());
   const present = (): number => indexOf(subject.revision(known), state());
   if (present() > index) return present();

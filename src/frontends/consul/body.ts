@@ -13,20 +13,20 @@ export function bodyOf(request: IncomingMessage, bytesMax: number): Promise<Buff
   return readBody(request, bytesMax, () => new TooLarge(`Request body too large, max allowed is ${bytesMax} bytes`));
 }
 
-/** As JSON, whatever its type is said to be: half of Consul's clients name none. */
+/** Parses the body as JSON regardless of its content type, which many clients omit. */
 export async function fieldsOf(request: IncomingMessage, bytesMax: number): Promise<Fields> {
   return new Fields(parseJson(await bodyOf(request, bytesMax)), '');
 }
 
 /**
- * An object of a request. Clients write its names as Go does, in lower case, or with underscores: `ServiceID`,
- * `serviceid` and `service_id` are one field. Most send each field that there is, `null` if they do not use it.
+ * A JSON object of a request. Field names ignore case and underscores: `ServiceID`, `serviceid` and `service_id` are
+ * the same. Most clients send unused fields as `null`.
  */
 export class Fields {
   readonly #values: ReadonlyMap<string, unknown>;
   readonly #path: string;
 
-  /** @param path Where it is in the request; '': the whole. */
+  /** @param path Its location in the body, for errors; empty for the root. */
   constructor(value: unknown, path: string) {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       throw new BadRequest(`Request decode failed: ${path || 'the body'} must be an object`);
@@ -34,13 +34,13 @@ export class Fields {
     this.#path = path;
   }
 
-  /** It is there, and neither null nor empty. */
+  /** Whether the field is present, and neither null nor empty. */
   has(name: string): boolean {
     const value = this.#get(name) ?? '';
     return value !== '' && value !== false && value !== 0 && !(Array.isArray(value) && value.length === 0);
   }
 
-  /** An empty value counts too. */
+  /** Like `has`, but true for an empty value. */
   isGiven(name: string): boolean {
     return (this.#get(name) ?? undefined) !== undefined;
   }
@@ -64,14 +64,14 @@ export class Fields {
     return value;
   }
 
-  /** 0: it is not there. */
+  /** Returns 0 if the field is missing. */
   whole(name: string): number {
     const value = this.#get(name) ?? 0;
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
     throw this.#mistake(name, 'a whole number of at least 0');
   }
 
-  /** A whole number as its digits, since it may be above 2^53; '0': it is not there. */
+  /** An integer as a string, since it may exceed 2^53; '0' if the field is missing. */
   digits(name: string): string {
     const value = this.#get(name) ?? 0;
     const text = typeof value === 'number' || typeof value === 'string' ? `${value}` : '';
@@ -79,7 +79,7 @@ export class Fields {
     return text;
   }
 
-  /** Such as `10s`. Go writes a number of nanoseconds. Undefined: it is not there. */
+  /** Accepts a string such as `10s`, or nanoseconds as Go sends them. */
   durationMs(name: string): number | undefined {
     const value = this.#get(name) ?? '';
     if (value === '') return undefined;
@@ -88,7 +88,6 @@ export class Fields {
     return ms;
   }
 
-  /** Undefined: it is not there. */
   part(name: string): Fields | undefined {
     const value = this.#get(name) ?? undefined;
     return value === undefined ? undefined : new Fields(value, this.#at(name));
@@ -101,7 +100,7 @@ export class Fields {
     return value.map((each, i) => new Fields(each, `${this.#at(name)}[${i}]`));
   }
 
-  /** Names that users have chosen, such as those of metadata, with what is said of each. */
+  /** The entries of a map with user-defined keys, such as metadata. */
   entries(name: string): readonly (readonly [name: string, value: unknown])[] {
     const value = this.#get(name) ?? {};
     if (typeof value !== 'object' || Array.isArray(value)) throw this.#mistake(name, 'an object');

@@ -17,7 +17,7 @@ export interface CatalogParts {
   readonly writes: CatalogWrites;
 }
 
-/** All nodes with their services: `catalog/`. */
+/** Serves `catalog/`. */
 export class CatalogPaths implements Area {
   readonly #parts: CatalogParts;
 
@@ -40,7 +40,7 @@ export class CatalogPaths implements Area {
   async checksOnNode(asked: Asked, name: string): Promise<Answer> {
     const index = await this.#untilChanged(asked);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
-    // Each service brings the check of its machine.
+    // Each service repeats the check of its node.
     const isNew = firstOccurrence();
     const body = LazyJson.array(this.#entriesOn(asked, name), ({ Checks: checks }) =>
       checks.filter((check) => isNew(`${check.ServiceName} ${check.CheckID}`) && filter(check)),

@@ -46,17 +46,17 @@ export interface ConsulOptions
     Omit<ServiceReadsOptions, 'members' | 'registered'>,
     WaitingOptions,
     Pick<KeysOptions, 'keys'> {
-  /** Default: that of `responseBounds`. */
+  /** Defaults to the value in `responseBounds`. */
   readonly retainedBytesMax?: number;
   readonly replica: KeysOptions['replica'];
-  /** @param token Undefined: that of the header `Authorization`. */
+  /** @param token If undefined, the `Authorization` header is used. */
   readonly callerOf: (request: IncomingMessage, token: string | undefined) => Promise<Caller>;
 }
 
-/** Consul's HTTP interface: finds who answers a path, and makes a page of the answer. */
+/** Consul's HTTP API: routes each request to its handler, and encodes the response. */
 export class ConsulFront {
   readonly #options: ConsulOptions;
-  /** By the first word of their paths. */
+  /** By the first segment of the path. */
   readonly #areas: ReadonlyMap<string, Area>;
   readonly #resources: ResponseResources;
   #hasStarted = false;
@@ -114,7 +114,7 @@ export class ConsulFront {
     } catch (error) {
       forget();
       work?.end();
-      // Nobody reads the answer to a client that has left.
+      // The client has disconnected, so the error does not matter.
       const page = hasLeft ? { status: 500, contentType: textType, body: '' } : errorPage(error);
       if (page === undefined) throw error;
       return page;
@@ -123,7 +123,7 @@ export class ConsulFront {
 
   async #askedIn(request: IncomingMessage): Promise<Asked> {
     const parameters = new Parameters(request);
-    // Those who ask for the status, or for stale answers, want to know at once.
+    // Status requests and stale reads must not wait.
     if (!this.#hasStarted && !parameters.path.startsWith('status/') && !parameters.isStale) await this.#untilStarted();
     const caller = await this.#options.callerOf(request, givenToken(request));
     const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
@@ -165,19 +165,19 @@ export class ConsulFront {
     const { replica } = this.#options;
     const { clusterId, leader } = replica.status();
     return {
-      // So that a sync notices if it is told to copy from its own cluster.
+      // Lets a sync detect that it would copy from its own cluster.
       'X-Rollcall-Cluster': clusterId,
       ...(index === undefined ? {} : { 'X-Consul-Index': String(index) }),
       'X-Consul-KnownLeader': String(leader !== ''),
       'X-Consul-LastContact': String(parameters.has('stale') ? Math.min(Math.round(replica.ageMs()), 2 ** 31) : 0),
       'X-Consul-Effective-Consistency': parameters.has('stale') ? 'stale' : 'leader',
-      // What a member has applied is always at hand.
+      // The member's applied state serves as the cache.
       ...(parameters.has('cached') ? { 'X-Cache': 'HIT', Age: String(Math.floor(replica.ageMs() / 1_000)) } : {}),
     };
   }
 }
 
-/** Of Consul, that Rollcall has nothing of. */
+/** Parts of Consul's API that Rollcall does not implement. */
 const otherAreas: ReadonlySet<string> = new Set([
   'acl',
   'config',
@@ -194,7 +194,7 @@ const otherAreas: ReadonlySet<string> = new Set([
   'snapshot',
 ]);
 
-/** How services are: `health/`. */
+/** Serves `health/`. */
 async function healthAnswer(asked: Asked, path: string, services: ServiceReads, catalog: CatalogPaths) {
   const [kind, name] = partsOf(path);
   if (kind === undefined) throw new BadRequest('Missing name: it is the last part of the path');
@@ -207,7 +207,7 @@ async function healthAnswer(asked: Asked, path: string, services: ServiceReads, 
   return kind === 'connect' || kind === 'ingress' ? catalog.none(asked) : undefined;
 }
 
-/** A kind and a name, which may have slashes. No kind: there is no name. */
+/** Splits `KIND/NAME`, where the name may contain slashes. The kind is undefined if the name is missing. */
 function partsOf(path: string): readonly [kind: string | undefined, name: string] {
   const at = path.indexOf('/');
   return at < 0 || at === path.length - 1 ? [undefined, ''] : [path.slice(0, at), path.slice(at + 1)];
@@ -220,7 +220,7 @@ const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {
   INVALID_ARGUMENT: 400,
 };
 
-/** Clients of Consul read plain text, and try again after a 500. Undefined: it is an error of ours. */
+/** Consul's clients expect plain text, and retry after a 500. Returns undefined for an internal error. */
 function errorPage(error: unknown): Page | undefined {
   const page = (status: number, text: string): Page => ({ status, contentType: textType, body: text });
   if (error instanceof BadRequest || error instanceof URIError) return page(400, error.message);

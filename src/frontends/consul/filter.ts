@@ -7,7 +7,7 @@ type Test = (entry: unknown) => boolean;
 const textMax = 4_096;
 const depthMax = 32;
 
-/** Values, names, operators and brackets; what is left over is a mistake. */
+/** Values, names, operators and parentheses. Anything else is a syntax error. */
 const token =
   /\s*(?:("(?:[^"\\]|\\.)*"|`[^`]*`)|([A-Za-z0-9_./:@%+-]+(?:\[(?:"[^"]*"|`[^`]*`)\][A-Za-z0-9_.-]*)*)|(==|!=|[()]))/y;
 
@@ -17,9 +17,9 @@ interface Word {
 }
 
 /**
- * Reads an expression.
+ * Parses an expression.
  *
- * @param sample An entry as the list has it: names that it lacks are mistakes. Below a map, any name may follow.
+ * @param sample A list entry that has every valid field name. Any name is valid inside a map.
  * @throws BadRequest
  */
 export function filterOf(text: string, sample: unknown): Test {
@@ -27,7 +27,7 @@ export function filterOf(text: string, sample: unknown): Test {
   return new Parser(wordsOf(text), sample).whole();
 }
 
-/** That of `?filter`, which may be missing. */
+/** The predicate of `?filter`. Without that parameter, everything matches. */
 export function filterFor(parameters: Parameters, sample: unknown): Test {
   const text = parameters.text('filter');
   return text === '' ? () => true : filterOf(text, sample);
@@ -153,13 +153,13 @@ class Parser {
   }
 }
 
-/** The values that a name such as `Service.Meta.version` stands for. Of a list of objects, those of each. */
+/** Selects the values at a path such as `Service.Meta.version`. A list contributes those of all its elements. */
 function selector(name: string, sample: unknown): (entry: unknown) => readonly unknown[] {
   const parts = [...name.matchAll(/\[(?:"([^"]*)"|`([^`]*)`)\]|([^.[\]]+)/g)].map(([, a, b, c]) => a ?? b ?? c ?? '');
   const unknown = new BadRequest(`Selector ${JSON.stringify(name)} is not valid`);
   let known: readonly unknown[] = [sample];
   for (const part of parts) {
-    // A map may have other keys than that of the sample.
+    // A map may have keys that the sample lacks.
     if (known.some(isMap)) return (entry) => valuesAt(entry, parts);
     known = known.flatMap((each) => valuesAt(each, [part]));
     if (known.length === 0) throw unknown;

@@ -1,17 +1,17 @@
 import { BadRequest } from './parameters.ts';
 
-// JSON with whole numbers above 2^53, as Consul's clients write them.
+// JSON with integers above 2^53, which Consul's clients use.
 
 /** A string, or a number. */
 const scalar = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 
-/** Long whole numbers become texts of their digits. */
+/** Integers of 16 or more digits become strings. */
 export function parseJson(body: Buffer): unknown {
   const text = body.toString();
   try {
     const value = JSON.parse(text) as unknown;
     if (!/\d{16}/.test(text)) return value;
-    // From here on, each string is known to end.
+    // The first parse has proven that every string is terminated.
     return JSON.parse(text.replace(scalar, (each) => (/^\d{16,}$/.test(each) ? `"${each}"` : each))) as unknown;
   } catch (error) {
     if (error instanceof SyntaxError) throw new BadRequest(`Request decode failed: ${error.message}`);

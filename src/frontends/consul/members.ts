@@ -10,11 +10,11 @@ export interface MembersOptions {
   readonly datacenter: string;
   readonly replica: Replica;
   readonly registered: Pick<RegisteredInstances, 'recordOf'>;
-  /** Of Rollcall. */
+  /** Rollcall's version. */
   readonly version: string;
 }
 
-/** The members of the cluster, which Consul's clients take for its servers: `status/`. */
+/** Presents the members as Consul servers, and serves `status/`. */
 export class Members implements Area {
   readonly #options: MembersOptions;
 
@@ -40,7 +40,7 @@ export class Members implements Area {
     return this.withId(this.#options.replica.memberId);
   }
 
-  /** The service `consul`, which clients take for the servers of Consul. */
+  /** The members as instances of the service `consul`. */
   entries(asked: Asked): readonly ServiceEntry[] {
     return this.nodes(asked).map((node) => {
       const instance = { spec: { service: 'consul', id: 'consul', endpoints: [{ port: 8_300 }] } };
@@ -53,7 +53,7 @@ export class Members implements Area {
     });
   }
 
-  /** As an agent lists the others. */
+  /** The response to `agent/members`. */
   agents(asked: Asked): readonly object[] {
     const isWide = asked.parameters.has('wan');
     return this.nodes(asked).map((node) =>
@@ -66,7 +66,7 @@ export class Members implements Area {
     return member === undefined ? '' : `${member.Address}:8300`;
   }
 
-  /** What an agent says of itself. */
+  /** The response to `agent/self`. */
   self(asked: Asked): object {
     const { datacenter, replica, version } = this.#options;
     const { memberId } = replica;

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 
-/** What Consul answers to a request that it cannot read: plain text. */
+/** Becomes a 400 with a plain-text body. */
 export class BadRequest extends Error {
   override readonly name = 'BadRequest';
 }
@@ -32,7 +32,7 @@ const falseWords: ReadonlySet<string> = new Set(['0', 'f', 'F', 'false', 'FALSE'
 
 /** Path and query of a request to Consul's interface. */
 export class Parameters {
-  /** After `/v1/`. Consul takes an id with slashes unescaped, so the last part is the rest of the path. */
+  /** The part after `/v1/`. Ids may contain unescaped slashes. */
   readonly path: string;
   readonly #query: URLSearchParams;
 
@@ -42,7 +42,7 @@ export class Parameters {
     this.#query = searchParams;
   }
 
-  /** What is asked, without when and by whom. */
+  /** The path and the parameters that determine the response body. */
   get question(): string {
     const query = new URLSearchParams(this.#query);
     for (const name of ['index', 'wait', 'token', 'stale', 'consistent']) query.delete(name);
@@ -57,17 +57,17 @@ export class Parameters {
     return this.#query.getAll(name);
   }
 
-  /** Its value does not count: `?stale`, `?stale=` and `?stale=1` are the same. */
+  /** Ignores the value: `?stale`, `?stale=` and `?stale=1` are the same. */
   has(name: string): boolean {
     return this.#query.has(name);
   }
 
-  /** What a member has applied is enough for the caller. */
+  /** Whether the caller accepts the member's local state. */
   get isStale(): boolean {
     return this.has('stale') || this.has('cached');
   }
 
-  /** Its value counts: `?passing=false` asks for all instances. */
+  /** Parses the value as a boolean: `?passing=false` requests all instances. */
   flag(name: string): boolean {
     const value = this.#query.get(name);
     if (value === null || falseWords.has(value)) return false;
@@ -75,7 +75,7 @@ export class Parameters {
     return true;
   }
 
-  /** 0: the caller has no answer yet. */
+  /** 0 if the caller has no previous response. */
   get index(): number {
     const text = this.text('index');
     if (!/^\d{0,16}$/.test(text)) throw new BadRequest('Invalid index');

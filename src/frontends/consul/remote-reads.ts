@@ -9,7 +9,7 @@ import { mapped } from './responses/lazy-json.ts';
 import { entryOf, type ServiceEntry } from './shapes.ts';
 import type { Waiting } from './waiting.ts';
 
-/** The paths that take the `dc` of another cluster. */
+/** The paths that accept the `dc` of another cluster. */
 export const remotePaths = /^(?:health\/(?:service|checks)|catalog\/service)\/./;
 
 /** The instances of a service in the cluster `asked.datacenter`. Waits for a change if the client knows them. */
@@ -39,7 +39,7 @@ export async function remoteEntries(
   const entries = mapped(views, (view) => {
     const instance = rollcall.v1.InstanceView.decode(view);
     const isOffered = offered.has(`${cluster}/${instance.spec?.id}`);
-    // What a client of Consul wrote there is not checked here, so it is not read.
+    // The other cluster's `consul` field is not trusted.
     if (instance.spec) instance.spec.consul = '';
     return isOffered || !parameters.flag('passing')
       ? entryOf(instance, isOffered, { datacenter: cluster, at })

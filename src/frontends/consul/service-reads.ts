@@ -62,7 +62,7 @@ export class ServiceReads {
     replica.onReplaced(() => this.#tags.clear());
   }
 
-  /** This one first. */
+  /** This cluster comes first. */
   datacenters(): string[] {
     const { clusters } = this.#options;
     return [clusters.name, ...clusters.reports().map(({ name }) => name)];
@@ -106,7 +106,7 @@ export class ServiceReads {
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     const index = await this.#waiting.until(asked, this.allServices(asked));
     await this.#options.registered.whole(asked.signal);
-    // Each service brings the check of its machine.
+    // Each service repeats the check of its node.
     const isNewNode = firstOccurrence();
     const body = LazyJson.array(this.#allEntries(asked), (entry) =>
       (entry?.Checks ?? [])
@@ -116,7 +116,7 @@ export class ServiceReads {
     return { index, body };
   }
 
-  /** @param shownAs Of one instance; lists are joined. */
+  /** @param shownAs Renders one instance. Returned lists are concatenated. */
   async instances(asked: Asked, service: string, shownAs: (entry: ServiceEntry) => object): Promise<Answer> {
     const { members, registered, view } = this.#options;
     const { caller, namespace, parameters } = asked;
@@ -126,7 +126,7 @@ export class ServiceReads {
     const filter = filterFor(parameters, [shownAs(sample)].flat()[0]);
     const question = allOf(namespace, service.toLowerCase());
     const isWanted = (entry: ServiceEntry): boolean => {
-      // An instance whose owner warns of it can be called, and does not pass.
+      // An instance with a warning is callable, but not passing.
       if (passing && !entry.Checks.every(({ Status: status }) => status === 'passing')) return false;
       const own = tags.length === 0 ? [] : entry.Service.Tags.map((tag) => tag.toLowerCase());
       return tags.every((tag) => own.includes(tag)) && isOnNode(entry.Node);
@@ -157,7 +157,7 @@ export class ServiceReads {
     this.#options.access.check('ListServices', caller);
   }
 
-  /** Some instances as their owners see them: a check that fails does so, even if it fails on all. */
+  /** The named instances with the true status of their checks, without fail-open. */
   *own(names: readonly InstanceName[], caller: Caller): Generator<ServiceEntry, void, undefined> {
     const { access, replica } = this.#options;
     this.authorizeList(caller);
@@ -168,7 +168,7 @@ export class ServiceReads {
     }
   }
 
-  /** Any instance of the namespace. */
+  /** A subject that changes with any instance of the namespace. */
   allServices({ caller, namespace }: Asked): Subject {
     const { counts, replica } = this.#options;
     return {
@@ -209,7 +209,7 @@ export class ServiceReads {
     }
   }
 
-  /** The record of a node counts for all that is on it. */
+  /** A node's record applies to all its services. */
   #entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
     const written = writtenIn(instance);
     const namespace = instance.spec?.namespace || 'default';
@@ -219,7 +219,7 @@ export class ServiceReads {
   }
 }
 
-/** What `?node-meta=KEY:VALUE` asks for, which may be there several times. */
+/** The predicate of `?node-meta=KEY:VALUE`, which may be repeated. */
 export function nodeTest(parameters: Parameters): (node: Pick<Node, 'Meta'>) => boolean {
   const wanted = parameters.all('node-meta').map((pair) => pair.split(':'));
   return ({ Meta: meta }) => wanted.every(([key = '', ...value]) => meta[key] === value.join(':'));

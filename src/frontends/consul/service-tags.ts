@@ -7,7 +7,7 @@ import { writtenIn } from './registrations/written.ts';
 const pageSize = 250;
 
 export interface NamedTags {
-  /** As its clients have written it. */
+  /** The service name in its original case. */
   readonly name: string;
   readonly tags: readonly string[];
 }
@@ -31,7 +31,6 @@ export class ServiceTags {
     this.#known.clear();
   }
 
-  /** By service, with its written name. */
   async of(namespace: string, work: ResponseWork): Promise<ReadonlyMap<string, NamedTags>> {
     const before = this.#known.get(namespace);
     const present = new Map<string, Known>();

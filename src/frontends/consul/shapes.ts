@@ -17,7 +17,7 @@ export const consulVersion = '1.14.11';
 const statusStarting = 1;
 const statusUp = 2;
 const weightOfOne = 100;
-/** Of rollcall.v1.CheckFailure: what a service has said of itself, or failed to say. */
+/** The values of rollcall.v1.CheckFailure for TTL checks: silent and reported. */
 const ownFailures: ReadonlySet<number> = new Set([8, 9]);
 
 export interface Node {
@@ -62,7 +62,7 @@ export interface Service {
   readonly EnableTagOverride: boolean;
   readonly Kind?: string;
   readonly SocketPath?: string;
-  /** The last three as they came: Rollcall does nothing with them. */
+  /** This field and the next two are stored and returned unchanged. */
   readonly Proxy?: unknown;
   readonly Connect?: unknown;
   readonly Locality?: unknown;
@@ -70,22 +70,21 @@ export interface Service {
   readonly ModifyIndex: number;
 }
 
-/** What the calls below `health/service` list. */
+/** An element of the response to `health/service`. */
 export interface ServiceEntry {
   readonly Node: Node;
   readonly Service: Service;
   readonly Checks: readonly Check[];
 }
 
-/** The cluster that answers. */
+/** The cluster that a response describes. */
 export interface Site {
-  /** Its name. */
   readonly datacenter: string;
   /** The index of a revision. */
   at(revision: number): number;
 }
 
-/** Consul knows a service by the machine it runs on. Here, each address stands for one. */
+/** Every Consul service has a node. For a native instance, its address is the node. */
 export function nodeOf(name: string, address: string, index: number, datacenter: string): Node {
   return {
     ID: uuidOf(`node ${name}`),
@@ -104,7 +103,7 @@ export function nodeOf(name: string, address: string, index: number, datacenter:
   };
 }
 
-/** With what a client has registered of it. */
+/** Adds the fields of the node's record. */
 export function withRecord(node: Node, { id, meta, tagged }: Partial<WrittenNode>): Node {
   return {
     ...node,
@@ -121,8 +120,8 @@ export function uuidOf(text: string): string {
 }
 
 /**
- * @param isOffered The instance is among those to call. Clients of Consul filter by the checks once more, so these must
- *   pass even if a check of Rollcall fails on all instances alike.
+ * @param isOffered Whether the instance is callable. Consul's clients filter by check status again, so its checks must
+ * read as passing even under fail-open.
  */
 export function entryOf(
   instance: Instance,
@@ -193,7 +192,7 @@ export function entryOf(
   return { Node: node, Service: service, Checks: seenChecks(instance, service, written).map(checkOf) };
 }
 
-/** The address that a service names, under the names that Consul gives it besides. */
+/** The tagged addresses that Consul derives from a service's address. */
 function ownAddress(address: string, port: number): Service['TaggedAddresses'] {
   const version = isIPv4(address) ? 4 : isIPv6(address) ? 6 : undefined;
   if (version === undefined) return {};
@@ -239,7 +238,7 @@ function seenChecks({ condition, spec }: Instance, service: Service, written: Wr
   const hasProbed = written.checks.some(({ status }) => status === undefined);
   const checks = written.checks.map((check): SeenCheck => {
     if (check.status === undefined) return { ...check, ...(isOwn ? { status: 'passing' } : verdict) };
-    // A service that is silent for too long fails, whatever it has said last.
+    // An expired TTL overrides the last reported status.
     return { ...check, status: check.status, ...(isOwn && check.type === 'ttl' ? verdict : {}) };
   });
   const agent: SeenCheck[] =
@@ -265,12 +264,12 @@ export function worstOf(checks: readonly Pick<Check, 'Status'>[]): Status {
   return has('critical') ? 'critical' : has('warning') ? 'warning' : 'passing';
 }
 
-/** Not the record of a node. */
+/** False for the record of a node. */
 export function isOfService({ Service: service }: ServiceEntry): boolean {
   return service.Service !== nodeService;
 }
 
-/** The same as `catalog/service` has it. */
+/** Converts an entry to the format of `catalog/service`. */
 export function catalogOf({ Node: node, Service: service }: ServiceEntry): object {
   return {
     ID: node.ID,

@@ -13,7 +13,7 @@ export interface WaitingOptions {
   readonly clock: Clock;
   readonly quotas: Quotas;
   readonly replica: Replica;
-  /** Default: that of `waitingBounds`. */
+  /** Defaults to the value in `waitingBounds`. */
   readonly waitingMax?: number;
 }
 
@@ -105,7 +105,7 @@ export class Waiting {
     }
   }
 
-  /** The index of a response for which nobody can wait. */
+  /** The index of the current revision. */
   now(): number {
     return this.at(this.#options.replica.state.position.revision);
   }

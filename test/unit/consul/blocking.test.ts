@@ -46,11 +46,11 @@ class Changing implements Subject {
   }
 }
 
-describe('a query that waits', () => {
-  it('is answered at once if the client knows nothing, or an index from elsewhere', async () => {
+describe('a blocking query', () => {
+  it('responds at once to a missing, foreign or outdated index', async () => {
     const service = new Changing();
     const present = service.index(50);
-    // Of a Consul that was here before, of a later cluster, and of before the last change.
+    // Indexes from a replaced Consul, from a later cluster, and from before the last change.
     for (const index of [0, 7_000, service.index(101), service.index(49)]) {
       expect(await service.ask(index)).toBe(present);
     }
@@ -66,7 +66,7 @@ describe('a query that waits', () => {
     expect([await asked, service.clock.monotonicMs()]).toEqual([service.index(1), 999]);
   });
 
-  it('ends with the change, and otherwise in time with the index that it brought', async () => {
+  it('returns the new index after a change, and the same index at its timeout', async () => {
     const service = new Changing();
     const first = service.ask(service.index(60));
     service.change(101);
@@ -84,7 +84,7 @@ describe('a query that waits', () => {
     expect(service.index(50)).toBeGreaterThan(before);
   });
 
-  it('ends when its client has gone', async () => {
+  it('ends when its client disconnects', async () => {
     const service = new Changing();
     const gone = new AbortController();
     const asked = service.ask(service.index(60), gone.signal);

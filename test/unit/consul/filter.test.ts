@@ -23,7 +23,7 @@ describe('?filter', () => {
     'Service.Tags is not empty and Node.Meta is empty',
     'Service.Meta.missing != x',
     'Service.ID == nothing or Service.Service == web and Node.Address == 10.0.0.1',
-  ])('takes an instance by %s', (text) => {
+  ])('matches an instance by %s', (text) => {
     expect(filterOf(text, sample)(entry)).toBe(true);
     expect(filterOf(`not (${text})`, sample)(entry)).toBe(false);
   });
@@ -37,11 +37,11 @@ describe('?filter', () => {
     ['Service.ID == web web', 'expected and, or'],
     [`${'('.repeat(40)}a == b`, 'more than 32 levels'],
     ['x'.repeat(5_000), 'longer than 4096 characters'],
-  ])('refuses %s, and says where', (text, problem) => {
+  ])('rejects %s and names the problem', (text, problem) => {
     expect(() => filterOf(text, sample)).toThrow(problem);
   });
 
-  it('refuses whatever it cannot read as a bad request', () => {
+  it('rejects any invalid expression as a bad request', () => {
     const words = ['Service.ID', 'Service.Meta.x', 'Checks', '"v1"', '`', '"', '==', '!=', 'in', 'not', 'is', 'empty'];
     const more = ['and', 'or', '(', ')', 'contains', 'web', '[', '\\', '.', ' ', 'Node'];
     const texts = fc.array(fc.constantFrom(...words, ...more), { maxLength: 12 }).map((parts) => parts.join(' '));

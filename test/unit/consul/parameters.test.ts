@@ -18,7 +18,7 @@ describe("parameters of Consul's interface", () => {
     else expect(durationMs(text)).toBeCloseTo(ms);
   });
 
-  it('count by presence or by value, as clients expect', () => {
+  it('are read by presence or by value, as clients expect', () => {
     const parameters = new Parameters({ url: '/v1/health/service/a/b%3Ac?stale=&passing&all=false&wait=20m&index=7' });
     expect(parameters.path).toBe('health/service/a/b%3Ac');
     expect([parameters.has('stale'), parameters.flag('passing'), parameters.flag('all')]).toEqual([true, true, false]);
@@ -26,7 +26,7 @@ describe("parameters of Consul's interface", () => {
     expect(new Parameters({ url: '/v1/x?wait=0' }).waitMs(300_000, 600_000)).toBe(300_000);
   });
 
-  it('are refused if they say nothing', () => {
+  it('are rejected if their value is invalid', () => {
     const parameters = new Parameters({ url: '/v1/x?passing=maybe&index=-1&wait=long' });
     expect(() => parameters.flag('passing')).toThrow(BadRequest);
     expect(() => parameters.index).toThrow('Invalid index');

@@ -6,7 +6,7 @@ import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { SharedAnswers } from '../../../src/frontends/consul/responses/shared-answers.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
-it('makes an answer once for all who ask the same of the same instances', async () => {
+it('computes one response for equal queries of the same instances', async () => {
   const clock = new ManualClock();
   const shared = new SharedAnswers(clock);
   const [before, after] = [{} as ServiceSet, {} as ServiceSet];

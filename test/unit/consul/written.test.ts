@@ -13,14 +13,14 @@ const written: Written = {
 };
 const read = (value: unknown): Written | undefined => writtenIn({ spec: { consul: JSON.stringify(value) } });
 
-describe('what clients of Consul have registered', () => {
+describe('the consul field of an instance', () => {
   it('is read as it was written', () => {
     expect(read(written)).toEqual(written);
     expect(writtenIn({ spec: { consul: '{' } })).toBeUndefined();
     expect(writtenIn({ spec: {} })).toBeUndefined();
   });
 
-  it('does not count with a field that is wrong or unknown, so that others can still read the service', () => {
+  it('is ignored if it has an invalid or unknown field, so that the service stays readable', () => {
     const wrong: readonly object[] = [
       { id: 5 },
       { node: { name: 'n1' } },

@@ -25,7 +25,7 @@ import { BadRequest } from '../parameters.ts';
 import { leaseOf } from './session-paths.ts';
 import type { Waiting } from '../waiting.ts';
 
-/** As Consul limits a value. */
+/** Consul's limit. */
 const valueBytesMax = 512 * 1024;
 /** The bytes that one command of a recursive delete moves, plus those of its last key. */
 const deletedBytesMax = 2 * 1024 * 1024;
@@ -40,7 +40,7 @@ export interface KeysOptions {
   readonly replica: FollowedReplica;
 }
 
-/** Settings as Consul's clients read and write them: `kv/`. */
+/** Serves `kv/` from the settings. */
 export class KeyPaths implements Area {
   readonly #options: KeysOptions;
   readonly #waiting: Waiting;

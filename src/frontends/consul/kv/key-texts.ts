@@ -8,18 +8,18 @@ import type { Waiting } from '../waiting.ts';
 // Keys as Consul's clients write and read them.
 
 const flagsMax = 2n ** 64n - 1n;
-/** Of a session id that no session of this cluster has. */
+/** The lease id used for an unknown session id. */
 export const unknownLease = Number.MAX_SAFE_INTEGER;
 export const noHold = { leaseId: 0, lockIndex: 0 } as const;
 
-/** @param digits '': none. */
+/** @param digits Empty means 0. */
 export function flagsOf(digits: string): Uint64 {
   const flags = /^\d{0,20}$/.test(digits) ? BigInt(digits) : -1n;
   if (flags < 0n || flags > flagsMax) throw new BadRequest('Invalid flags');
   return flags > BigInt(Number.MAX_SAFE_INTEGER) ? flags : Number(flags);
 }
 
-/** What a condition names; 0: the key must not be there. */
+/** The revision of a check-and-set index; 0 if the key must not exist. */
 export function revisionAt(index: string): number {
   if (!/^\d{1,16}$/.test(index) || !Number.isSafeInteger(Number(index))) {
     throw new BadRequest('Invalid cas value: use the ModifyIndex of the key, or 0 if it must not exist');

@@ -29,7 +29,7 @@ export interface SessionsOptions {
 
 const bounds = {
   bodyBytesMax: 64 * 1024,
-  /** Of what a session says besides. */
+  /** The JSON of `About`. */
   aboutLengthMax: 8 * 1024,
   ttlMsMin: 10_000,
   ttlMsMax: 86_400_000,
@@ -40,10 +40,10 @@ const nanosecondsPerMs = 1_000_000;
 /** A number below 1,000 means seconds, not nanoseconds. */
 const secondsMsMax = 1_000 / nanosecondsPerMs;
 const secondsFactor = 1_000 * nanosecondsPerMs;
-/** In the place of a version: nobody else makes such ids. */
+/** A UUID of version 8, which Consul never generates. */
 const sessionId = /^([0-9a-f]{8})-([0-9a-f]{4})-8([0-9a-f]{3})-8000-000000000000$/;
 
-/** What only clients need of a session. */
+/** Fields of a session that are only stored and returned. */
 interface About {
   readonly name: string;
   readonly node: string;
@@ -141,7 +141,7 @@ export class SessionPaths implements Area {
     return sessionIdOf(await this.#options.keys.openSession(session, caller));
   }
 
-  /** What a session names must be there. */
+  /** Rejects a session whose node or checks do not exist. */
   async #checkThere({ node, nodeChecks, serviceChecks }: About, namespace: string, signal: AbortSignal): Promise<void> {
     const { members, writer } = this.#options;
     const { registered } = writer;
@@ -175,21 +175,21 @@ export class SessionPaths implements Area {
   }
 }
 
-/** The id of a session says which lease it has. @param leaseId 0: there is none. */
+/** Encodes a lease id as a session id; empty for 0. */
 export function sessionIdOf(leaseId: number): string {
   if (leaseId === 0) return '';
   const digits = leaseId.toString(16).padStart(15, '0');
   return `${digits.slice(0, 8)}-${digits.slice(8, 12)}-8${digits.slice(12)}-8000-000000000000`;
 }
 
-/** Undefined: no session of this cluster has such an id. */
+/** Returns undefined unless the id has Rollcall's format. */
 export function leaseOf(id: string): number | undefined {
   const [, ...digits] = sessionId.exec(id) ?? [];
   const leaseId = Number.parseInt(digits.join(''), 16);
   return leaseId > 0 && Number.isSafeInteger(leaseId) ? leaseId : undefined;
 }
 
-/** 0: until the session is destroyed. */
+/** Returns 0 for a session that lives until it is destroyed. */
 function ttlMsOf(ttl: string): number {
   const ms = ttl === '' ? 0 : durationMs(ttl);
   const { ttlMsMax, ttlMsMin } = bounds;

@@ -9,7 +9,7 @@ import { BadRequest } from '../parameters.ts';
 import { leaseOf, sessionIdOf } from './session-paths.ts';
 import type { Waiting } from '../waiting.ts';
 
-/** Values in base64 need a third more than they have. */
+/** Base64 adds a third to the size of the values. */
 const bodyBytesMax = 2 * 1024 * 1024;
 const otherKinds = ['Node', 'Service', 'Check'] as const;
 
@@ -21,7 +21,6 @@ interface KeyFields {
   readonly session: string;
 }
 
-/** What each verb does. */
 const verbs: Readonly<Record<string, (fields: KeyFields) => KeyStep>> = {
   set: (fields) => ({ kind: 'set', ...writtenIn(fields) }),
   cas: (fields) => ({ kind: 'set-at', ...writtenIn(fields), revision: revisionAt(fields.index) }),
@@ -38,7 +37,7 @@ const verbs: Readonly<Record<string, (fields: KeyFields) => KeyStep>> = {
   'delete-cas': ({ index, key }) => ({ kind: 'delete-at', key, revision: revisionAt(index) }),
 };
 
-/** Several operations on keys, of which all are made or none: `txn`. */
+/** Serves `txn`: several operations on keys, applied atomically. */
 export class Transactions implements Area {
   readonly #options: { readonly keys: KeysApi };
   readonly #waiting: Waiting;
@@ -92,7 +91,7 @@ export class Transactions implements Area {
       there: () => `"${name}" exists already`,
       changed: () => `"${name}" has the index ${found === 0 ? 0 : this.#waiting.at(found)}, not the given one`,
       locked: () => (found === 0 ? `no session holds "${name}"` : `session ${sessionIdOf(found)} holds "${name}"`),
-      'not-given-yet': () => `"${name}" is not given yet: the session that held it has ended a moment ago`,
+      'not-given-yet': () => `"${name}" is in the lock delay of the session that held it`,
       'no-session': () => 'invalid session',
       'too-much': () => `more keys or bytes begin with "${name}" than one transaction may read or delete`,
     };
@@ -102,7 +101,6 @@ export class Transactions implements Area {
 
 function stepOf(operation: unknown, i: number): KeyStep {
   const kinds = new Fields(operation, `[${i}]`);
-  // Operations on nodes, services and checks belong here.
   const other = otherKinds.find((kind) => kinds.part(kind) !== undefined);
   if (other !== undefined) throw unsupported(`operations of the kind ${other} in a transaction`);
   const fields = kinds.part('KV');
@@ -111,8 +109,8 @@ function stepOf(operation: unknown, i: number): KeyStep {
   if (fields === undefined || make === undefined) throw new BadRequest(`Operation ${i} has no known verb: "${verb}"`);
   const text = fields.text('Value');
   const value = Buffer.from(text, 'base64');
-  // Node leaves out what is no base64, and another value would be stored.
-  if (value.toString('base64') !== text) throw new BadRequest(`Value of operation ${i} is no base64`);
+  // Node.js skips invalid characters, so a different value would be stored.
+  if (value.toString('base64') !== text) throw new BadRequest(`Value of operation ${i} is not valid base64`);
   return make({
     key: fields.text('Key'),
     value,
@@ -126,12 +124,12 @@ function writtenIn({ flags, key, value }: KeyFields) {
   return { key, value, flags: flagsOf(flags) };
 }
 
-/** 0: none. */
+/** Returns 0 without a session. */
 function leaseIn({ session }: KeyFields): number {
   return session === '' ? 0 : (leaseOf(session) ?? unknownLease);
 }
 
-/** As Consul shows a key that is not there. */
+/** Consul's representation of a missing key. */
 function emptyKey(key: string): object {
   return { LockIndex: 0, Key: key, Flags: 0, Value: null, CreateIndex: 0, ModifyIndex: 0 };
 }

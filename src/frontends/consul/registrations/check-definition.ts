@@ -5,10 +5,9 @@ import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Status, WrittenCheck } from './written.ts';
 
-/** A check of Rollcall. */
 export type NativeCheck = rollcall.v1.HealthCheck.$Properties;
 
-/** A check that a client has defined: what it is called, and what the members do for it. */
+/** A client's check definition, with the native check that members run for it. */
 export interface DefinedCheck {
   readonly written: WrittenCheck;
   /** Undefined: only the owner changes its status. */
@@ -23,11 +22,11 @@ export interface CheckedService {
 }
 
 const { CheckKind } = rollcall.v1;
-/** As Consul has it. */
+/** Consul's default. */
 const timeoutMsDefault = 10_000;
-/** Nothing that a client of Consul has registered ends by itself, and many never remove what has died. */
+/** Consul registrations never expire, and many clients never deregister dead instances. */
 export const removeAfterMsDefault = 72 * 3_600_000;
-/** Kinds of check that members do not run, by the field that asks for each. */
+/** Check types that members do not run, by the field that selects each. */
 const otherKinds = {
   DockerContainerID: 'docker',
   Script: 'script',
@@ -40,7 +39,7 @@ const otherKinds = {
 const instead = 'use HTTP, TCP, GRPC or TTL, or report by check/pass';
 const statuses: readonly string[] = ['passing', 'warning', 'critical'] satisfies readonly Status[];
 
-/** @throws BadRequest for anything that is no status of a check. */
+/** @throws BadRequest for an invalid status. */
 export function checkedStatus(text: string): Status {
   if (!statuses.includes(text)) {
     throw new BadRequest(`Invalid check status ${JSON.stringify(text)}: use "passing", "warning" or "critical"`);
@@ -70,7 +69,7 @@ export function definedCheck(fields: Fields, service: CheckedService, idByDefaul
   return {
     native: native && {
       ...native,
-      // Consul calls nothing that has not passed yet, unless its owner says so.
+      // In Consul, a new check is critical until it passes, unless its definition sets a status.
       ...(isProbed && status !== 'passing' ? { awaitsPass: true } : {}),
       removeAfterMs: within(checkRemoveAfterMsMin, removeAfterMs, checkRemoveAfterMsMax),
     },
@@ -81,7 +80,7 @@ export function definedCheck(fields: Fields, service: CheckedService, idByDefaul
       type,
       ...(alias === '' ? {} : { alias }),
       ...(isProbed ? {} : { status: status ?? 'critical' }),
-      // Programs that check for others register the result. Otherwise everybody sees why nobody calls the service.
+      // External monitors register their result here. Otherwise the output explains why the check is not run.
       ...(isProbed || output === '' ? {} : { output }),
       ...(isProbed ? { interval: fields.text('Interval') } : {}),
       ...(fields.has('Timeout') ? { timeout: fields.text('Timeout') } : {}),
@@ -111,7 +110,7 @@ function nativeOf(fields: Fields, service: CheckedService): readonly [type: stri
     return ['tcp', { kind: CheckKind.CHECK_KIND_TCP, ...times(fields), port }];
   }
   if (fields.has('AliasService')) return ['alias', undefined];
-  // The machine of the service is the only node that it can mean.
+  // Only the service's own node is supported.
   if (fields.has('AliasNode')) return ['alias', { kind: CheckKind.CHECK_KIND_HOST }];
   const [, other = ''] = Object.entries(otherKinds).find(([field]) => fields.has(field)) ?? [];
   return [other, undefined];
@@ -145,7 +144,7 @@ function httpCheck(fields: Fields, text: string, service: CheckedService): Nativ
   };
 }
 
-/** Members connect to the address of the instance. What the check calls it is only the name that they ask for. */
+/** Members always connect to the instance's address. The check's host is only sent as the host name. */
 function calledBy(target: string, { address, port }: CheckedService, field: string) {
   const [, host = '', portText = ''] = /^(.*):(\d{1,5})$/.exec(target) ?? [];
   if (portText === '') throw new BadRequest(`Invalid check: ${field} is ${JSON.stringify(target)}, must be host:port`);

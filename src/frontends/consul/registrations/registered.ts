@@ -9,19 +9,19 @@ import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { FormerRegistration } from './registration.ts';
 import { isWritten, type WrittenNode, writtenIn } from './written.ts';
 
-/** Where a registration is, and by what clients find it. */
+/** The index entry of a registration. */
 export interface Registered {
   readonly name: InstanceName;
-  /** As the client has named it. */
+  /** The Consul service id. */
   readonly id: string;
   readonly node: string;
-  /** Of the instance. */
+  /** The instance's address. */
   readonly address: string;
   readonly checkIds: readonly string[];
-  /** Ids of services on its node whose status its checks have. */
+  /** The service ids that its alias checks follow. */
   readonly aliases: readonly string[];
   readonly nodeMaintenance: string | undefined;
-  /** What is known of the node, if this stands for it. */
+  /** Set if this registration is the record of its node. */
   readonly record?: WrittenNode;
 }
 
@@ -48,10 +48,7 @@ export function registeredIn(replica: Replica, clock: Clock): RegisteredInstance
   return index;
 }
 
-/**
- * Which instances the clients of Consul have registered, by the names that they use: calls that change one bring its id
- * or that of a check, and no service.
- */
+/** Indexes Consul registrations by service id, check id and node, since requests name those and not the service. */
 export class RegisteredInstances implements InstanceReader {
   /** By namespace, service and id of Rollcall. */
   readonly #all = new Map<string, Registered>();
@@ -69,7 +66,7 @@ export class RegisteredInstances implements InstanceReader {
     new StateFollower({ replica, clock, readers: [this], isOfInterest: isWritten }).read();
   }
 
-  /** Resolves once everything in the applied state is here. */
+  /** Resolves once the index covers the whole applied state. */
   async whole(signal: AbortSignal): Promise<void> {
     while (!this.#isWhole) {
       await untilCalled<void>((listener) => {
@@ -112,7 +109,6 @@ export class RegisteredInstances implements InstanceReader {
     return [...(this.#byNode.get(keyOf(namespace, node)) ?? [])];
   }
 
-  /** What its own record says of a node. Undefined: it has none. */
   recordOf(namespace: string, node: string): WrittenNode | undefined {
     return this.#records.get(keyOf(namespace, node))?.record;
   }

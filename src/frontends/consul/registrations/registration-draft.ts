@@ -72,7 +72,7 @@ export class RegistrationDraft {
     return mayChange(this.options.access, this.options.caller, name);
   }
 
-  /** Those that the caller may change. If there are none, all: changing one then fails with the missing permission. */
+  /** Keeps the matches that the caller may change. If there are none, keeps all, so that the edit fails with 403. */
   preferChangeable(found: readonly Registered[]): readonly Registered[] {
     const changeable = found.filter(({ name }) => this.mayChange(name));
     return changeable.length > 0 ? changeable : found;

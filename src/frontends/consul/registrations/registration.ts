@@ -11,32 +11,31 @@ import { isShallow, nestingMax, type Written, type WrittenCheck, type WrittenNod
 export type Spec = rollcall.v1.InstanceSpec.$Properties;
 
 const { CheckKind, InstanceStatus } = rollcall.v1;
-/** What a service weighs that Consul gives the weight 1. */
+/** The native weight that corresponds to Consul's weight 1. */
 const weightOfOne = 100;
 
 export interface Definition {
   readonly fields: Fields;
   readonly namespace: string;
   readonly node: WrittenNode;
-  /** Through an agent; otherwise through the catalog, where clients say themselves how an instance is. */
+  /** True for `agent/`; false for `catalog/`, where clients report the health themselves. */
   readonly isOfAgent: boolean;
-  /** Checks that the definition does not name are to go. */
+  /** Remove existing checks that the definition does not name. */
   readonly replacesChecks: boolean;
   /** Why the node is in maintenance. Undefined: it is not. */
   readonly nodeMaintenance?: string | undefined;
 }
 
-/** What is there. */
 export interface FormerRegistration {
   readonly spec: Spec;
   readonly written: Written;
 }
 
 /**
- * The instance for a service that a client defines. What its owner has said of its checks stays: programs register
+ * Converts a service definition to an instance. Existing checks keep their reported status, since programs register
  * again while they run.
  *
- * @param former Undefined: it is new.
+ * @param former Undefined for a new instance.
  * @param authorize Applied to each check of the definition.
  * @throws BadRequest
  */
@@ -79,7 +78,7 @@ export function specOf(
   const spec = {
     namespace,
     service: name.toLowerCase(),
-    // An id of Consul is unique on one machine only.
+    // A Consul id is unique only on its node.
     id: placedId(id, isOfAgent ? service.address : node.name),
     endpoints: [
       { name: ports[0]?.name ?? 'main', protocol: protocolOf(fields, checks), address: service.address, port },
@@ -105,9 +104,9 @@ export interface Registration {
   readonly written: Omit<Written, 'checks'>;
 }
 
-/** The same instance with these checks, and the status that follows from what its owner says of them. */
+/** Returns the spec with these checks, and with the status that follows from them. */
 export function withChecks({ spec, written }: Registration, checks: readonly DefinedCheck[]): Spec {
-  // The machine of an agent would be missed if it died.
+  // A host check replaces Consul's `serfHealth`, which detects a dead machine.
   const fallback =
     written.agent === true ? { kind: CheckKind.CHECK_KIND_HOST, removeAfterMs: removeAfterMsDefault } : undefined;
   const [check = fallback, ...moreChecks] = checks.flatMap(({ native }) => native ?? []);
@@ -132,7 +131,7 @@ export function withChecks({ spec, written }: Registration, checks: readonly Def
   };
 }
 
-/** The checks of a registration, each with what the members do for it. */
+/** Pairs each stored check with its native check. */
 export function checksIn(spec: Spec, { checks }: Written): readonly DefinedCheck[] {
   const natives = [spec.check ?? [], spec.moreChecks ?? []].flat();
   return checks.map((written) => ({ written, native: isRun(written) ? natives.shift() : undefined }));
@@ -150,12 +149,12 @@ function checksOf(fields: Fields, service: CheckedService): readonly DefinedChec
   return checks;
 }
 
-/** Whether the members do anything for it. */
+/** Whether the check has a native check. */
 function isRun({ status, type }: WrittenCheck): boolean {
   return status === undefined || type === 'ttl';
 }
 
-/** With what is known of them from before: programs register again while they run. */
+/** Carries over the status and output of existing checks. */
 function continued(
   checks: readonly DefinedCheck[],
   former: FormerRegistration | undefined,
@@ -175,7 +174,7 @@ function continued(
   ];
 }
 
-/** Several ports with names, the one for callers first. */
+/** The named ports, with the default one first. */
 function portsIn(fields: Fields): readonly { readonly name: string; readonly port: number }[] {
   const all = fields.parts('Ports');
   const first = all.find((each) => each.flag('Default')) ?? all[0];
@@ -198,7 +197,7 @@ function othersIn(fields: Fields): Pick<Written, 'others'> {
   return given.length === 0 ? {} : { others: Object.fromEntries(given) };
 }
 
-/** Callers that use Rollcall's own library learn how to speak to the instance. */
+/** Infers the protocol, which native clients need. */
 function protocolOf(fields: Fields, checks: readonly DefinedCheck[]): string {
   const secure = fields.pairs('Meta')['secure'];
   const http = checks.find(({ written }) => written.type === 'http')?.native;

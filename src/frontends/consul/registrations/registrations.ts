@@ -92,7 +92,7 @@ export class Registrations {
     });
   }
 
-  /** The same for the caller's node, with its current and future registrations. */
+  /** Sets the maintenance of the caller's node, for its current and future registrations. */
   async setNodeMaintenance(reason: string | undefined, by: AgentCaller): Promise<void> {
     let hasMore = true;
     const spread = (draft: RegistrationDraft): void => {
@@ -119,7 +119,7 @@ export class Registrations {
     return [...all.filter(({ name }) => this.#isOwn(name, by)), ...all.filter(({ name }) => !this.#isOwn(name, by))];
   }
 
-  /** The registration that a read by id means. */
+  /** Finds the registration for a read by id. */
   async readable(id: string, by: AgentCaller): Promise<InstanceName> {
     const find = (): readonly Registered[] =>
       this.#registered.withId(by.namespace, id).filter(({ name }) => this.#isReadable(name, by));

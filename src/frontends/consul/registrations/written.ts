@@ -3,7 +3,6 @@ import { aliasMarker } from '../../../registry/api/alias-marker.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import type { rollcall } from '../../../gen/rollcall.js';
 
-/** As the state has it. */
 export type Instance = rollcall.v1.InstanceView.$Properties;
 
 export type Status = 'passing' | 'warning' | 'critical';
@@ -19,7 +18,7 @@ export interface WrittenCheck {
   readonly alias?: string;
   /** The identity that must be allowed to read that service; from feature level 9 on. */
   readonly aliasOwner?: string;
-  /** What the owner says. Undefined: the members check, and their verdict is the status. */
+  /** The status that the owner reports. Undefined if the members run the check. */
   readonly status?: Status;
   readonly output?: string;
   readonly interval?: string;
@@ -36,32 +35,32 @@ export interface WrittenNode {
 }
 
 /**
- * What a client of Consul has registered, as far as the other fields of the instance cannot say it: the content of
- * `InstanceSpec.consul`. What is as usual is left out.
+ * The content of `InstanceSpec.consul`: the parts of a Consul registration that the other fields cannot express.
+ * Default values are omitted.
  */
 export interface Written {
   readonly id: string;
   readonly node: WrittenNode;
-  /** It stands for the node itself, with the checks that belong to no service. */
+  /** The instance is the record of a node, and holds the node's own checks. */
   readonly isNode?: true;
   /** Registered through an agent, which would notice if the machine died. */
   readonly agent?: true;
-  /** The name of the service with its upper case. */
+  /** The service name in its original case. */
   readonly name?: string;
-  /** All of them, if one is too long for Rollcall, or there twice. */
+  /** The original tags, if one is too long for Rollcall or a duplicate. */
   readonly tags?: readonly string[];
-  /** The instance names no address of its own: that of its node counts. */
+  /** The service has no address of its own, and uses its node's. */
   readonly isAtNode?: true;
   readonly tagged?: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
   readonly warningWeight?: number;
   readonly override?: true;
   readonly kind?: string;
   readonly socketPath?: string;
-  /** Rollcall has no service mesh, and gives these back as they came. */
+  /** Service mesh fields, which are returned unchanged. */
   readonly others?: Readonly<Record<string, unknown>>;
-  /** In maintenance, and why. */
+  /** The reason, while the service is in maintenance. */
   readonly maintenance?: string | undefined;
-  /** The same for its whole node. */
+  /** The reason, while its node is in maintenance. */
   readonly nodeMaintenance?: string | undefined;
   readonly checks: readonly WrittenCheck[];
 }
@@ -70,7 +69,7 @@ const specField = 1;
 const writtenField = 13;
 const writtenTag = writtenField * 8 + 2;
 
-/** Whether a client of Consul has registered it. Each registration passes here, and most have none. */
+/** Whether the view has a `consul` field. Must be fast, since it runs for every registration. */
 export function isWritten(view: Uint8Array): boolean {
   if (!view.includes(writtenTag)) return false;
   const whole = new WireReader(view);
@@ -89,7 +88,7 @@ export function isWritten(view: Uint8Array): boolean {
   return false;
 }
 
-/** Undefined: it was registered in another way, or this version does not understand what is there. */
+/** Returns undefined if the field is empty or invalid. */
 export function writtenIn({ spec }: Instance): Written | undefined {
   const text = spec?.consul ?? '';
   if (text === '') return undefined;
@@ -127,7 +126,7 @@ const mapOf =
   (value) =>
     isObject(value) && Object.values(value).every(test);
 
-/** Fields and nothing else, each as its test wants it. */
+/** Tests for an object that has only these fields, each valid. */
 function fields(needed: Readonly<Record<string, Test>>, further: Readonly<Record<string, Test>> = {}): Test {
   const tests = new Map(Object.entries({ ...further, ...needed }));
   return (value) =>
@@ -173,7 +172,7 @@ const hasShape = fields(
   },
 );
 
-/** Any program can register an instance with this field. A wrong one must not spoof or spoil what others read. */
+/** Any client can set this field, so a malformed one must not break other clients' reads. */
 function isWhole(value: unknown): value is Written {
   return hasShape(value);
 }
