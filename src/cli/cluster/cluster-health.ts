@@ -63,7 +63,7 @@ export function verdictText({ verdict, members, answering, problems }: ClusterHe
   const all = members === 1 ? 'its only member answers' : `all ${members} members answer`;
   const who = answering === members ? all : `${answering} of ${members} members answer`;
   if (verdict === 'down') return `The cluster is down: no member leads with a majority, ${who}`;
-  if (verdict === 'well') return `The cluster is well: ${leaderId} leads, ${who}`;
+  if (verdict === 'well') return `The cluster is healthy: ${leaderId} leads, ${who}`;
   return `The cluster serves, with ${counted(problems.length, 'problem')}: ${leaderId} leads, ${who}`;
 }
 

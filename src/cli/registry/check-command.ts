@@ -62,7 +62,7 @@ async function checkNamed(file: string, { io, namespace }: CliContext): Promise<
 
 function linesOf({ file, content, problems, warnings }: Checked & { readonly file: string }): string[] {
   const told = [...problems.map(shownProblem), ...warnings.map((each) => `${shownProblem(each)} (a warning)`)];
-  const sum = problems.length === 0 ? `well: ${content}` : counted(problems.length, 'mistake');
+  const sum = problems.length === 0 ? `ok: ${content}` : counted(problems.length, 'mistake');
   return [...told, `${file}: ${sum}`];
 }
 

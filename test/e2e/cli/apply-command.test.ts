@@ -1,4 +1,4 @@
-// `rollcall apply` where not all of what is declared can be applied.
+// `rollcall apply` when only some of the declared instances can be applied.
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, inject, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
@@ -28,24 +28,24 @@ function declared(service: string, count: number, last: string = ''): string {
   return file;
 }
 
-/** Longer than members take, which only they know. */
+/** Exceeds the tag length limit, which only the server checks. */
 const refusedTag = `, tags: [${'t'.repeat(129)}]`;
 
-it('tells what it has applied and where it stopped, and goes on from there when it is run again', async () => {
+it('reports partial progress after a failure, and resumes when run again', async () => {
   const file = declared('table', 1_002, refusedTag);
   const failed = await cli('apply', '-f', file);
   expect(failed.exitCode).toBe(exitCodes.usage);
   expect(failed.stdout.trimEnd().split('\n')).toHaveLength(1_000);
   expect(failed.stdout).toMatch(/^registered +table\/i0000: incarnation \d+$/m);
   expect(failed.stderr).toContain('1000 registered, 0 replaced, 0 unchanged, 2 instances not applied');
-  // By its place in the file, not by that in the batch.
+  // The error refers to the position in the file, not in the batch.
   expect(failed.stderr).toMatch(/table\.yaml:1003: instances\[1001\]\.tags\[0\]: /);
   declared('table', 1_002);
   const again = await cli('apply', '-f', file);
   expect([again.exitCode, again.stderr.trimEnd()]).toEqual([0, '2 registered, 0 replaced, 1000 unchanged']);
 });
 
-it('prints a document of what is applied and one of the failure', async () => {
+it('prints JSON for both the applied instances and the error', async () => {
   const { exitCode, stdout, stderr } = await cli(
     'apply',
     '-f',
@@ -58,7 +58,7 @@ it('prints a document of what is applied and one of the failure', async () => {
   expect([applied.registered, applied.instances.length]).toEqual([1_000, 1_000]);
   const error = jsonDocuments['rollcall.error.v1'].parse(JSON.parse(stderr));
   expect(error).toMatchObject({ reason: 'INVALID_FIELD', field: 'instances[1000].tags[0]', mayHaveApplied: false });
-  // Of a batch that is refused nothing is applied, and nothing is told as applied.
+  // Nothing from a rejected batch is applied or reported as applied.
   const none = await cli('apply', '-f', declared('none', 3, refusedTag), '--output', 'json');
   expect([none.exitCode, none.stdout]).toEqual([exitCodes.usage, '']);
   const { stdout: found } = await cli('discover', 'none', '--output', 'json');

@@ -27,14 +27,14 @@ async function checked(...files: readonly string[]) {
 }
 
 describe('rollcall check', () => {
-  it('finds files of both kinds well, and says what they are', async () => {
+  it('accepts valid member and instance files, and reports their kind', async () => {
     const files = [fileOf('member.yaml', single), fileOf('db.yaml', instance)];
     const { exitCode, stdout } = await cli('check', ...files);
     expect([exitCode, stdout.split('\n')]).toEqual([
       exitCodes.ok,
       [
-        expect.stringMatching(/member\.yaml: well: configuration of member single, data in \/.*\.rollcall\/single$/),
-        `${files[1]}: well: 1 instance for \`rollcall apply\``,
+        expect.stringMatching(/member\.yaml: ok: configuration of member single, data in \/.*\.rollcall\/single$/),
+        `${files[1]}: ok: 1 instance for \`rollcall apply\``,
         '',
       ],
     ]);
@@ -50,7 +50,7 @@ describe('rollcall check', () => {
     expect(await checked(file)).toMatchObject({ exitCode: exitCodes.usage, files: [{ problems: [{ message }] }] });
   });
 
-  it('names every mistake of each file with line and field, and ends with 2', async () => {
+  it('reports every error with its line and field, and exits with 2', async () => {
     const member = fileOf('wrong.yaml', single.replace('memberId: single', 'memberId: 7').replace('raft:', 'rafd:'));
     const db = fileOf('wrong-db.yaml', `${instance}weight: heavy\nzones: a\n`);
     const { exitCode, ok, files } = await checked(member, db, scratch.file('none.yaml'));
@@ -68,7 +68,7 @@ describe('rollcall check', () => {
     expect(files[2]?.problems[0]?.message).toBe('does not exist; name a file that can be read');
   });
 
-  it('knows what only members refuse', async () => {
+  it('applies server-side validation', async () => {
     const long = fileOf(
       'long.yaml',
       `instances:\n- ${instance.replaceAll('\n', '\n  ')}tags: [a, ${'t'.repeat(129)}]\n`,
@@ -79,7 +79,7 @@ describe('rollcall check', () => {
     ]);
   });
 
-  it('names warnings, which are no mistakes', async () => {
+  it('reports warnings without failing', async () => {
     const two = single.replace(/^( {2}- id: single\n(?: {4}.*\n)+)/m, (first) => {
       return first + first.replace('single', 'other').replace('7401', '7411').replace('7400', '7410');
     });
@@ -98,7 +98,7 @@ describe('rollcall check', () => {
     expect(existsSync(scratch.file('audit.jsonl'))).toBe(false);
   });
 
-  it('warns of a directory for backups that cannot be made', async () => {
+  it('warns if the backup directory cannot be created', async () => {
     const withBackups = (name: string) => single.replace('  directory: ""', `  directory: ${name}`);
     const { exitCode, files } = await checked(
       fileOf('made.yaml', withBackups('absent/backups')),
@@ -111,10 +111,10 @@ describe('rollcall check', () => {
     expect([exitCode, ...files.map(({ warnings }) => warnings)]).toMatchObject([exitCodes.ok, [], [warning]]);
   });
 
-  it('reads standard input, and refuses what is for neither', async () => {
+  it('reads standard input, and rejects a file of unknown kind', async () => {
     expect(await cliWith(instance, 'check', '-')).toMatchObject({
       exitCode: 0,
-      stdout: expect.stringMatching(/^-: well/),
+      stdout: expect.stringMatching(/^-: ok/),
     });
     const { exitCode, stdout } = await cliWith('volumes: {}\n', 'check', '-');
     expect([exitCode, stdout]).toEqual([exitCodes.usage, expect.stringMatching(/^-: is for neither/)]);
@@ -135,7 +135,7 @@ describe('rollcall check', () => {
     expect(invalid).toMatchObject({ exitCode: exitCodes.usage, files: [{ kind, problems: [{ line: 1 }] }] });
   });
 
-  it('works as a program', () => {
+  it('works in a separate process', () => {
     const { status, stdout } = spawnSync(
       process.execPath,
       [launcher, 'check', 'cluster-configs/three-members/a.yaml'],
@@ -144,12 +144,12 @@ describe('rollcall check', () => {
         encoding: 'utf8',
       },
     );
-    expect([status, stdout]).toEqual([0, expect.stringContaining('well: configuration of member a')]);
+    expect([status, stdout]).toEqual([0, expect.stringContaining('ok: configuration of member a')]);
   });
 });
 
 describe('--dry-run', () => {
-  it('refuses what a member would refuse, by the line of the field', async () => {
+  it('reports server-side validation errors with their line', async () => {
     const file = fileOf('any.yaml', instance.replace('10.0.0.9', '224.0.0.1'));
     const applied = await cli('apply', '--dry-run', '-f', file);
     expect([applied.exitCode, applied.stdout]).toEqual([exitCodes.usage, '']);
@@ -161,14 +161,14 @@ describe('--dry-run', () => {
   });
 });
 
-describe('text that is not in UTF-8', () => {
-  it('is refused in a file, with the line', async () => {
+describe('invalid UTF-8', () => {
+  it('is rejected in a file, with the line', async () => {
     const file = fileOf('latin1.yaml', Buffer.from(`${instance}metadata: { o: José }\n`, 'latin1'));
     const { exitCode, stderr } = await cli('apply', '--dry-run', '-f', file);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('latin1.yaml:4: is not in UTF-8')]);
   });
 
-  it.skipIf(process.platform !== 'linux')('is refused in an argument, and U+FFFD itself is not', () => {
+  it.skipIf(process.platform !== 'linux')('is rejected in an argument, and U+FFFD itself is not', () => {
     const register = (tag: string) =>
       spawnSync(
         'sh',

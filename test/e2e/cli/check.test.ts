@@ -54,11 +54,11 @@ describe('checks', () => {
     'grpc://h',
     'udp://h:1',
     'tcp://::1:1',
-  ])('refuses "%s"', (text) => {
+  ])('rejects "%s"', (text) => {
     expect(() => parseCheck(text)).toThrow(/is invalid; write e.g. http:/);
   });
 
-  it('takes 200 to 399 over HTTP for well', async () => {
+  it('passes an HTTP check on status 200 to 399', async () => {
     const codes: Readonly<Record<string, number>> = {
       '/a': 200,
       '/b': 204,
@@ -75,7 +75,7 @@ describe('checks', () => {
     expect(await check(`http://${await deadAddress()}/`)).toMatch(/ECONNREFUSED/);
   });
 
-  it('takes a connection over TCP for well', async () => {
+  it('passes a TCP check if it connects', async () => {
     const server = createTcpServer().listen(0, '127.0.0.1');
     closing.push(() => server.close());
     await new Promise((resolve) => server.once('listening', resolve));
@@ -84,7 +84,7 @@ describe('checks', () => {
     expect(await check(`tcp://${await deadAddress()}`)).toMatch(/ECONNREFUSED/);
   });
 
-  it('takes SERVING over gRPC for well', async () => {
+  it('passes a gRPC check on SERVING', async () => {
     const health = new HealthService(['shop.v1.Cart']);
     const server = new Server();
     server.addService(health.definition, health.implementation);
@@ -104,7 +104,7 @@ describe('checks', () => {
   });
 });
 
-describe('a check by a script', () => {
+describe('a script check', () => {
   const script = (text: string, timeoutMs = 30_000, signal?: AbortSignal): Promise<string | undefined> =>
     runCheck({ kind: 'script', text, environment: { ...process.env, WORD: 'word' } }, timeoutMs, signal);
 
@@ -113,7 +113,7 @@ describe('a check by a script', () => {
     expect(await script('sleep 2 & exit 0')).toBeUndefined();
   });
 
-  it('fails with its exit code and the first line that it says', async () => {
+  it('fails with its exit code and first line of output', async () => {
     expect(await script('echo broken; echo more; exit 4')).toBe('echo broken; echo more; exit 4 ended with 4: broken');
     expect(await script('sleep 2 & exit 1')).toBe('sleep 2 & exit 1 ended with 1');
     expect(await script('kill -9 $$')).toBe('kill -9 $$ ended with SIGKILL');
@@ -121,11 +121,11 @@ describe('a check by a script', () => {
     expect(much?.length).toBeLessThan(300);
   });
 
-  it('is killed with all that it has started, at the end of its time and by the signal', async () => {
+  it('is killed with its descendants on timeout or abort', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-check-'));
     const pid = join(folder, 'pid');
     const text = `sleep 30 & echo $! > ${pid}; wait`;
-    // Nobody may have collected it yet.
+    // It may not have been reaped yet.
     const isGone = (): boolean =>
       /^(?:Z.*)?$/.test(
         spawnSync('ps', ['-o', 'stat=', '-p', readFileSync(pid, 'utf8').trim()])

@@ -14,7 +14,7 @@ import { cli, testIo } from '../../kit/support/cli/run-cli.ts';
 
 type Shell = 'bash' | 'zsh' | 'fish';
 
-/** Asks a shell, which reads the script, what may stand at the end of each line. */
+/** Shell programs that load the script and print the completions for each line. */
 const programs: Readonly<Record<Shell, string>> = {
   bash: `source "$SCRIPT"
 while IFS= read -r COMP_LINE; do
@@ -33,7 +33,7 @@ done`,
   fish: 'source $SCRIPT; for line in (string split \\n -- $LINES); complete -C $line; echo "<end>"; end',
 };
 
-/** Puts a program of the PATH into a directory. */
+/** Links a program from PATH into a directory. */
 function symlinkTo(into: string, program: string): void {
   const path = program === 'node' ? process.execPath : spawnSync('which', [program]).stdout.toString().trim();
   const link = join(into, program);
@@ -86,10 +86,10 @@ describe('completion', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  /** What each of the lines may go on with. */
+  /** The completions for each line. */
   async function completeAll(shell: Shell, lines: readonly string[], extra: NodeJS.ProcessEnv = {}) {
     const args = shell === 'bash' ? ['--norc', '-c'] : shell === 'zsh' ? ['-f', '-c'] : ['--no-config', '-c'];
-    // LINES is the height of the terminal to zsh.
+    // zsh reserves LINES for the terminal height.
     const asked = { [shell === 'zsh' ? 'LINES_ASKED' : 'LINES']: lines.join('\n') };
     const env = { ...environment, SCRIPT: join(directory, shell), ...asked, ...extra };
     const child = spawn(shell, [...args, programs[shell]], { env, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -101,7 +101,7 @@ describe('completion', () => {
     if (err !== '') throw new Error(`${shell} says: ${err}`);
     const answers = out.split('<end>\n').slice(0, -1);
     expect(answers).toHaveLength(lines.length);
-    // fish has the description behind a tab.
+    // fish appends the description after a tab.
     return answers.map((answer) => answer.split('\n').flatMap((each) => (each === '' ? [] : [each.split('\t')[0]])));
   }
 
@@ -118,11 +118,11 @@ describe('completion', () => {
   const shells: readonly Shell[] = ['bash', 'zsh', 'fish'];
   const all = commands();
 
-  describe.each(shells)('of %s', (shell) => {
+  describe.each(shells)('in %s', (shell) => {
     const there = isThere(shell);
     const skipReason = `${shell} is not installed here`;
 
-    it('knows every command and every option', async (context) => {
+    it('completes every command and option', async (context) => {
       if (!there) context.skip(skipReason);
       const wanted = all.flatMap(({ path, commands: below, options }) => {
         const line = path === '' ? 'rollcall ' : `rollcall ${path} `;
@@ -131,7 +131,7 @@ describe('completion', () => {
           { line: `${line}--`, names: options.map((option) => option.names[0] ?? '') },
         ].filter(({ names }) => names.length > 0);
       });
-      // The script alone knows these. fish would start the real program for many lines, to ask for services.
+      // These need only the script. Use a stub, or fish would start the real program many times to list services.
       const silent = mkdtempSync(join(directory, 'silent-'));
       writeFileSync(join(silent, 'rollcall'), '#!/bin/sh\n', { mode: 0o755 });
       const lines = wanted.map(({ line }) => line);
@@ -142,7 +142,7 @@ describe('completion', () => {
       expect(missing).toEqual([]);
     });
 
-    it('offers the words of an argument, and help', async (context) => {
+    it('completes argument choices and help', async (context) => {
       if (!there) context.skip(skipReason);
       const lines = ['rollcall ', 'rollcall completion ', 'rollcall help ', 'rollcall completion bash '];
       const [top, which, help, behind] = await completeAll(shell, lines);
@@ -153,7 +153,7 @@ describe('completion', () => {
       expect(behind).toEqual([]);
     });
 
-    it('defines the command where the shell finds none, and asks through it', async (context) => {
+    it('defines a rollcall function if it is not in PATH, and uses it for lookups', async (context) => {
       if (!there) context.skip(skipReason);
       const stdout = new PassThrough();
       const bare = join(directory, 'bare');
@@ -168,7 +168,7 @@ describe('completion', () => {
       await expectAsked(shell, 'rollcall discover w', onlyThose).toEqual(['web', 'web-admin', 'worker']);
     });
 
-    it('asks the registry that the line names for services and keys', async (context) => {
+    it('looks up services and keys on the server given on the command line', async (context) => {
       if (!there) context.skip(skipReason);
       const dead = { ROLLCALL_SERVER: await deadAddress() };
       const line = `rollcall run --server ${member.address} w`;
@@ -178,8 +178,8 @@ describe('completion', () => {
     });
   });
 
-  // Whether what is offered begins so is judged by zsh itself.
-  it.for(['bash', 'fish'] as const)('completes what was begun, in %s', async (shell, { skip }) => {
+  // zsh filters candidates by prefix itself.
+  it.for(['bash', 'fish'] as const)('completes a partial word in %s', async (shell, { skip }) => {
     if (!isThere(shell)) skip(`${shell} is not installed here`);
     expect(await complete(shell, 'rollcall disc')).toEqual(['discover']);
     expect(await complete(shell, 'rollcall --server 127.0.0.1:7400 cluster st')).toEqual(['status']);
@@ -187,21 +187,21 @@ describe('completion', () => {
     expect(await complete(shell, 'rollcall discover --output js')).toEqual(['json']);
   });
 
-  it('asks for services of the namespace, once, and silently where the registry is away', async () => {
+  it('completes one service from the namespace, and stays silent if the registry is down', async () => {
     await expectAsked('bash', 'rollcall watch --namespace else o').toEqual(['other']);
     expect(await complete('bash', 'rollcall discover web ')).toEqual([]);
     expect(existsSync('expanded')).toBe(false);
     expect(await complete('bash', 'rollcall discover w', { ROLLCALL_SERVER: await deadAddress() })).toEqual([]);
   });
 
-  it('completes files and commands where those stand', async () => {
+  it('completes file and command arguments', async () => {
     writeFileSync(join(directory, 'instances.yaml'), '');
     const file = join(directory, 'instances.yaml');
     expect(await complete('bash', `rollcall apply -f ${file.slice(0, -3)}`)).toEqual([file]);
     expect(await complete('bash', 'rollcall run web -- rollc')).toEqual(['rollcall']);
   });
 
-  it('cuts descriptions behind a word, and none of them at a stop within', async () => {
+  it('truncates descriptions at word boundaries, not at punctuation', async () => {
     const { stdout } = await cli('completion', 'zsh');
     const told = [...stdout.matchAll(/'(--[\w-]+:(?:[^']|'\\'')*)'/g)].map(([, each = '']) => each);
     expect(told.length).toBeGreaterThan(100);
@@ -210,7 +210,7 @@ describe('completion', () => {
     expect(told.filter((each) => each.split(':').slice(1).join(':').length > 83 + each.split("'").length)).toEqual([]);
   });
 
-  it('refuses another shell', async () => {
+  it('rejects an unsupported shell', async () => {
     const { exitCode, stderr } = await cli('completion', 'tcsh');
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('bash, zsh, fish')]);
   });

@@ -30,7 +30,7 @@ afterAll(() => {
   scratch.remove();
 });
 
-/** What a terminal would get. */
+/** The output of a command on a terminal. */
 async function onTerminal(...args: readonly string[]): Promise<string> {
   const stdout = Object.assign(new Captured(), { isTTY: true });
   const stderr = new Captured();
@@ -50,7 +50,7 @@ describe('rollcall config get', () => {
     expect(stdout.read()).toEqual(bytes);
   });
 
-  it('shows a terminal no character that steers it, and no bytes', async () => {
+  it('writes no control characters or binary data to a terminal', async () => {
     await cliWith('a\tb\u001b[2J\nc\n', 'config', 'set', 'evil', '-');
     expect(await onTerminal('get', 'evil')).toBe('a\tb\ufffd[2J\nc\n');
     expect(await told('list')).toContain('a\ufffdb\ufffd[2J (and 1 more)');
@@ -61,7 +61,7 @@ describe('rollcall config get', () => {
     );
   });
 
-  it('ends with 3 if there is no such key', async () => {
+  it('exits with 3 if there is no such key', async () => {
     const { exitCode, stdout } = await config('get', 'absent');
     expect([exitCode, stdout]).toEqual([exitCodes.notFound, '']);
   });
@@ -91,7 +91,7 @@ describe('a release', () => {
     expect((await config('promote', 'web/timeout')).exitCode).toBe(exitCodes.notFound);
   });
 
-  it('names the instances that get it, or the share that reaches the first one', async () => {
+  it('lists the instances reached, or the smallest share that reaches one', async () => {
     await told('set', 'shop/a', '1');
     expect((await config('release', 'shop/a', '2', '--share', '80')).stderr).toContain(
       'with a chance of 80 %\nto see which',
@@ -109,7 +109,7 @@ describe('a release', () => {
     expect(await told('history', 'shop/a')).toContain('released to 81 % before');
   });
 
-  it('can be aborted, and a change of the key says that it goes on', async () => {
+  it('can be aborted, and setting the key warns that it is active', async () => {
     expect((await config('release', 'web/a', '--share', '5')).stderr).toContain('no release of web/a has begun');
     await told('set', 'web/a', '1');
     await told('set', 'web/a', '2');
@@ -126,7 +126,7 @@ describe('a release', () => {
     expect((await config('abort', 'web/a')).exitCode).toBe(exitCodes.notFound);
   });
 
-  it('does not prevent the rollback of a deleted key, and the deletion says that it goes on', async () => {
+  it('allows rolling back a deleted key, and the deletion warns that it is active', async () => {
     await told('set', 'web/a', '1');
     await told('release', 'web/a', '--share', '100', '--', '-2');
     expect((await config('delete', 'web/a')).stderr).toContain('a release gives 100 % of the instances another value');
@@ -134,7 +134,7 @@ describe('a release', () => {
     expect([await told('get', 'web/a'), await told('get', 'web/a', '--instance', 'web-1')]).toEqual(['1', '-2']);
   });
 
-  it('shows each share in the history, and is no key with a release of its own', async () => {
+  it('records each share in the history, and its .next key cannot be released', async () => {
     await told('release', 'web/a', '1', '--share', '10');
     await told('release', 'web/a', '--share', '50');
     const history = await told('history', 'web/a/.next');
@@ -145,7 +145,7 @@ describe('a release', () => {
     }
   });
 
-  it('keeps a secret, and fits the schema of its key', async () => {
+  it('stays secret, and is validated against the schema of its key', async () => {
     await told('set', 'web/.schema', '{"properties":{"retries":{"type":"integer"}}}');
     const { stderr } = await config('release', 'web/retries', 'many', '--share', '5');
     expect(stderr).toContain('web/retries: must be of type integer');
@@ -191,7 +191,7 @@ describe('a secret', () => {
 });
 
 describe('rollcall config set', () => {
-  it('takes a value from standard input, or behind --, and says if echo has ended it', async () => {
+  it('reads a value from standard input or after --, and warns of a trailing newline', async () => {
     const { stderr } = await cliWith('x\n', 'config', 'set', 'a', '-');
     expect(stderr).toContain('the value ends with a newline');
     expect(await told('get', 'a')).toBe('x\n');
@@ -206,7 +206,7 @@ describe('rollcall config set', () => {
     ['another version', ['taken', '2', '--if-version', '7'], exitCodes.conflict],
     ['a key with a space', ['a b', '1'], exitCodes.usage],
     ['a value that is too long', ['a', '--file', 'long'], exitCodes.usage],
-  ])('refuses %s and writes nothing', async (_, args, exitCode) => {
+  ])('rejects %s and writes nothing', async (_, args, exitCode) => {
     writeFileSync(scratch.file('long'), Buffer.alloc(512 * 1024 + 1));
     await told('set', 'taken', '1');
     const refused = await config('set', ...args.map((arg) => (arg === 'long' ? scratch.file('long') : arg)));
@@ -216,8 +216,8 @@ describe('rollcall config set', () => {
   });
 });
 
-describe('the versions of a key', () => {
-  it('are refused a rollback to one that does not exist, with the way to see them', async () => {
+describe('key history', () => {
+  it('rejects a rollback to an unknown version, with a hint to list versions', async () => {
     const unknown = await config('rollback', 'nix');
     expect([unknown.exitCode, unknown.stderr]).toEqual([exitCodes.notFound, expect.stringContaining('no key nix in')]);
     await told('set', 'web/a', '1');
@@ -226,7 +226,7 @@ describe('the versions of a key', () => {
     );
   });
 
-  it('say who, when and why; differ by lines; and come back, also after a deletion', async () => {
+  it('records who, when and why, shows diffs, and supports rollback even after deletion', async () => {
     await cliWith('a\nb\nc\n', 'config', 'set', 'conf', '-');
     await cliWith('a\nB\nc\n', 'config', 'set', 'conf', '-', '--reason', 'louder');
     expect(await told('history', 'conf')).toMatch(
@@ -264,7 +264,7 @@ describe('rollcall config watch', () => {
 });
 
 describe('rollcall config edit', () => {
-  it('writes what the editor has changed, with the line end as before', async () => {
+  it('saves the edited value without adding a trailing newline', async () => {
     await told('set', 'a', 'one two');
     vi.stubEnv('VISUAL', "sed -i -e 's/two/three/' -e '$a\\'");
     expect((await config('edit', 'a')).stderr).toContain('a is set: version 2');

@@ -29,7 +29,7 @@ const imported = (text: string, ...args: readonly string[]) => cliWith(text, 'co
 const valueOf = async (key: string) => (await cli('config', 'get', key, '--reveal')).stdout;
 
 describe('rollcall config import', () => {
-  it('shows with --dry-run what it then does, and nothing the second time', async () => {
+  it('previews its changes with --dry-run, and is idempotent', async () => {
     await cli('config', 'set', 'web/timeout', '10s');
     await cli('config', 'set', 'web/same', '1.10');
     const yaml = 'web: { timeout: 30s, same: 1.10, new: "a\\nb" }\n';
@@ -46,7 +46,7 @@ describe('rollcall config import', () => {
     expect(await imported(yaml)).toMatchObject({ stdout: '', stderr: '0 created, 0 changed, 3 unchanged\n' });
   });
 
-  it('keeps secrets secret, and makes them so with --secret', async () => {
+  it('preserves secrets, and marks values secret with --secret', async () => {
     await cli('config', 'set', 'password', 'old', '--secret');
     const { stdout } = await imported('password: new\nuser: web\n');
     expect(stdout).toBe('~ password = (secret)  (was (secret))\n+ user = web\n');
@@ -60,7 +60,7 @@ describe('rollcall config import', () => {
     expect(stdout).toBe('~ limit = 7  (flags 42, was 0)\n');
   });
 
-  it('writes nothing of a file with a mistake, and names its line', async () => {
+  it('writes nothing from an invalid file, and reports the line', async () => {
     const file = scratch.file('.env');
     writeFileSync(file, 'A=1\nB=x$HOME\n');
     const { exitCode, stderr } = await cli('config', 'import', file);
@@ -68,7 +68,7 @@ describe('rollcall config import', () => {
     expect((await cli('config', 'list', '--keys')).stdout).toBe('');
   });
 
-  it('writes nothing that a schema refuses, nor does set', async () => {
+  it('rejects values that violate a schema, as set does', async () => {
     const schema = { properties: { retries: { type: 'integer' }, debug: { type: 'boolean' } } };
     await cli('config', 'set', 'web/.schema', JSON.stringify(schema));
     const yaml = 'web: { retries: many, debug: maybe, other: 1 }\n';
@@ -83,7 +83,7 @@ describe('rollcall config import', () => {
     expect((await imported(yaml, '--no-schema')).exitCode).toBe(exitCodes.ok);
   });
 
-  it('makes many changes in steps', async () => {
+  it('splits a large import into batches', async () => {
     const yaml = Array.from({ length: 300 }, (_, i) => `k${i}: v${i}\n`).join('');
     expect((await imported(yaml)).stderr).toBe('300 created, 0 changed, 0 unchanged\n');
     expect(await valueOf('k299')).toBe('v299');
@@ -91,7 +91,7 @@ describe('rollcall config import', () => {
     expect((await imported(large)).stderr).toBe('3 created, 0 changed, 0 unchanged\n');
   });
 
-  it('says after a failure how much is written', async () => {
+  it('reports partial progress after a failure', async () => {
     let steps = 0;
     const member = await FakeMember.start({
       unary: (method) => {
@@ -110,7 +110,7 @@ describe('rollcall config import', () => {
 });
 
 describe('rollcall config export', () => {
-  it.each(['yaml', 'json', 'env'])('in %s copies keys to another prefix', async (format) => {
+  it.each(['yaml', 'json', 'env'])('copies keys to another prefix through the %s format', async (format) => {
     // No .env file can hold both ' and $ for every reader.
     const text = format === 'env' ? "it's\n1 #2" : "it's\n$1 #2";
     await cli('config', 'set', 'web/a', text);
@@ -121,7 +121,7 @@ describe('rollcall config export', () => {
     expect([await valueOf('new/a'), await valueOf('new/b')]).toEqual([text, '1.10']);
   });
 
-  it('leaves secrets out and says so, until it is to reveal them', async () => {
+  it('omits secrets with a note, unless --reveal is given', async () => {
     await cli('config', 'set', 'user', 'web');
     await cli('config', 'set', 'password', 'hunter2', '--secret');
     const hidden = await cli('config', 'export');
@@ -132,14 +132,14 @@ describe('rollcall config export', () => {
     expect((await imported(stdout)).stderr).toBe('0 created, 0 changed, 2 unchanged\n');
   });
 
-  it('says after an import that some instances have another value', async () => {
+  it('warns after an import that a key has an active release', async () => {
     await cli('config', 'set', 'web/a', '1');
     await cli('config', 'release', 'web/a', '2', '--share', '10');
     const { stderr } = await imported('web/a: "3"\nweb/b: "3"\n');
     expect(stderr).toContain('note: releases give some instances other values of web/a\n');
   });
 
-  it('leaves out of a .env file what no program gets', async () => {
+  it('omits schemas and releases from a .env file', async () => {
     await cli('config', 'set', 'web/.schema', '{}');
     await cli('config', 'set', 'web/a', '1');
     await cli('config', 'release', 'web/a', '2', '--share', '10');
@@ -147,14 +147,14 @@ describe('rollcall config export', () => {
     expect([stdout, stderr]).toEqual(['a=1\n', 'left out 2 keys: a .env file has no schemas and no releases\n']);
   });
 
-  it('refuses for .env what cannot stand there', async () => {
+  it('rejects keys that .env cannot represent', async () => {
     await cli('config', 'set', 'web/a', '1');
     const { exitCode, stderr, stdout } = await cli('config', 'export', '--format', 'env');
     expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
     expect(stderr).toContain('error: web/a cannot be put in a .env file: "web/a" is not a valid variable name\n');
   });
 
-  it('in docker has the values that `docker run --env-file` gives to a container', async (context) => {
+  it('writes a docker file that `docker run --env-file` reads back unchanged', async (context) => {
     if (spawnSync('docker', ['--version']).status !== 0) context.skip('needs the command docker');
     const values = [`it's "$5" # \\t`, '"a"', "'b'", ' c ', '', 'grün', 'x'.repeat(65_532)];
     for (const [i, value] of values.entries()) await cliWith(value, 'config', 'set', `web/K${i}`, '-');

@@ -9,7 +9,7 @@ import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/suppo
 
 const addressesIn = (text: string): object => JSON.parse(devDocument.exec(text)?.[0] ?? '{}') as object;
 
-it('`dev` has its ports in a row, and does without the last if that is in use', async () => {
+it('`dev` uses consecutive ports, and skips the web port if it is in use', async () => {
   const first = await freeRow(4);
   const at = (port: number): string => `127.0.0.1:${port}`;
   const whole = await startDev(first);
@@ -30,7 +30,7 @@ it('`dev` has its ports in a row, and does without the last if that is in use', 
   other.close();
 });
 
-it('`dev --data=~/registry` means the home directory, although shells leave ~ as it is there', async () => {
+it('`dev --data=~/registry` expands ~, which shells do not in that position', async () => {
   const scratch = new Scratch();
   const dev = new RollcallProcess(['dev', '--port', '0', '--output', 'json', '--data=~/registry'], {
     HOME: scratch.file('home'),
@@ -41,13 +41,13 @@ it('`dev --data=~/registry` means the home directory, although shells leave ~ as
   scratch.remove();
 });
 
-/** Runs a command that has a network of its own: its ports are nobody else's. */
+/** Runs a command in its own network namespace, to avoid port conflicts. */
 function runApart(...command: readonly string[]) {
   const args = ['-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', ...command];
   return spawnSync('unshare', args, { cwd: root, encoding: 'utf8', timeout: 100_000 });
 }
 
-it("`dev` with its default ports answers Consul's clients where they look, unless somebody else does", (context) => {
+it("`dev` with default ports also listens on Consul's port, unless it is in use", (context) => {
   if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
   const program = join(root, 'test/e2e/cli/dev/default-ports.ts');
   const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', program);
@@ -63,7 +63,7 @@ it("`dev` with its default ports answers Consul's clients where they look, unles
   expect(taken).toHaveProperty('stderr', expect.stringMatching(/^[^\n]*port 8500 is in use: [^\n]+\n$/));
 }, 120_000);
 
-it('`dev --port 0` loses no port between choosing it and listening there', (context) => {
+it('`dev --port 0` reserves its ports until it listens on them', (context) => {
   if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
   const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/cli/dev/few-ports.ts'));
   expect(new Set(stdout.match(/127\.0\.0\.1:4000\d/g)).size, `${stderr}`).toBe(4);

@@ -10,13 +10,13 @@ const file = scratch.file('gateway.yaml');
 
 afterAll(() => scratch.remove());
 
-/** `more` is added to what each configuration needs. */
+/** `more` is appended to a minimal configuration. */
 function gateway(more: string) {
   writeFileSync(file, `anonymous: true\nservices: { web: {} }\n${more}\n`);
   return cli('gateway', '--config', file);
 }
 
-it('a gateway names the file and the key of a token that cannot be read', async () => {
+it('a gateway reports the configuration file and key of an unreadable token file', async () => {
   const { exitCode, stderr } = await gateway('registry: { tokenFile: /there/is/none }');
   expect(exitCode).toBe(exitCodes.usage);
   expect(stderr).toContain(`error: ${file}: registry.tokenFile: cannot be read: `);

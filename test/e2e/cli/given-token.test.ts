@@ -27,7 +27,7 @@ afterAll(async () => {
   scratch.remove();
 });
 
-/** The services that a client of Consul sees, or the status of a refusal. */
+/** The services that a Consul client sees, or the HTTP status of the rejection. */
 async function seen(headers: Readonly<Record<string, string>>): Promise<unknown> {
   const response = await fetch(`http://${web}/v1/catalog/services`, { headers });
   return response.ok ? Object.keys((await response.json()) as object) : response.status;
@@ -36,8 +36,8 @@ async function seen(headers: Readonly<Record<string, string>>): Promise<unknown>
 // The members themselves are the service `consul`.
 const visible = ['consul', 'web'];
 
-describe('a token that programs have already', () => {
-  it('counts as those of Rollcall do, until it is revoked', async () => {
+describe('an imported token', () => {
+  it('works like a generated token until it is revoked', async () => {
     writeFileSync(file, `${uuid}\n`);
     const created = await cli('token', 'create', 'web', '--days', '0', '--file', file);
     expect([created.exitCode, created.stdout]).toEqual([exitCodes.ok, '']);
@@ -56,12 +56,12 @@ describe('a token that programs have already', () => {
     expect(await seen({ 'x-consul-token': uuid })).toBe(403);
   });
 
-  it('is taken from standard input for `-`, and is not in the JSON of the command', async () => {
+  it('is read from standard input for `-`, and omitted from the JSON output', async () => {
     const { stdout } = await cliWith(randomUUID(), 'token', 'create', 'piped', '--file', '-', '--output', 'json');
     expect(JSON.parse(stdout)).toMatchObject({ schema: 'rollcall.token.v1', name: 'piped', token: null });
   });
 
-  it('is refused a second time, for whichever name', async () => {
+  it('cannot be imported twice, under any name', async () => {
     const text = randomUUID();
     expect((await cliWith(text, 'token', 'create', 'first', '--file', '-')).exitCode).toBe(exitCodes.ok);
     for (const name of ['first', 'second']) {
@@ -81,7 +81,7 @@ describe('a token that programs have already', () => {
     [`${randomUUID()}\n${randomUUID()}\n`, 'a line break'],
     [`\u00e4${randomUUID()}`, 'another character'],
     ['x'.repeat(20_000), 'more than 16 KiB'],
-  ])('is refused if it is none that is safe: %j', async (text, problem) => {
+  ])('is rejected if it is weak or malformed: %j', async (text, problem) => {
     const { exitCode, stderr } = await cliWith(text, 'token', 'create', 'bad', '--file', '-');
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(problem)]);
     expect((await cli('token', 'list')).stdout).not.toMatch(/^bad /m);

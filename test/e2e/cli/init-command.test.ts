@@ -20,7 +20,7 @@ describe('rollcall init', () => {
     ['a=h:0', 'the port of a must be 1 to 65533'],
     ['a=h,b=h', 'a and b need ports that are 3 apart'],
     ['a=h:7410,b=h:7412', 'a and b need ports that are 3 apart'],
-  ])('refuses --members %s', async (members, problem) => {
+  ])('rejects --members %s', async (members, problem) => {
     const { exitCode, stderr } = await cli('init', '--members', members, '--directory', scratch.file('none'));
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(problem)]);
   });
@@ -30,19 +30,19 @@ describe('rollcall certs', () => {
   const folder = scratch.file('cluster');
   const directory = ['--directory', folder];
 
-  it('refuses an address to join that is none', async () => {
+  it('rejects an invalid --join address', async () => {
     const { exitCode, stderr } = await cli('certs', 'member', 'd=h', '--join', '10.0.0.1:x', ...directory);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('10.0.0.1:x')]);
   });
 
-  it('says that it needs the authority, which was moved away', async () => {
+  it('fails with a hint if the CA folder was moved away', async () => {
     await cli('init', '--members', 'a=127.0.0.1', ...directory);
     renameSync(join(folder, 'authority'), scratch.file('safe'));
     const { exitCode, stderr } = await cli('certs', 'renew', ...directory);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('put the folder "authority"')]);
   });
 
-  it('renews nothing in a wrong folder, and says so', async () => {
+  it('fails to renew in the wrong folder', async () => {
     const { exitCode, stderr } = await cli('certs', 'renew', '--directory', scratch.file('elsewhere'));
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('with --directory')]);
   });
@@ -52,7 +52,7 @@ describe('the configuration of a member with an IPv6 address', () => {
   const file = scratch.file('six/a/member.yaml');
   beforeAll(() => cli('init', '--members', 'a=[fd00::1]', '--directory', scratch.file('six')));
 
-  it('listens on all addresses, and not on those of IPv4 alone', async () => {
+  it('listens on all addresses, including IPv6', async () => {
     expect(readFileSync(file, 'utf8')).toContain('client: "[::]:7400"\n  peer: "[::]:7401"\n');
     const { exitCode, stderr, stdout } = await cli('check', file);
     expect([exitCode, stdout + stderr]).toEqual([exitCodes.ok, expect.not.stringContaining('IPv4')]);
@@ -66,13 +66,13 @@ describe('the configuration of a member with an IPv6 address', () => {
   });
 });
 
-it('certificates name a host in ASCII and without a dot at its end', async () => {
+it('certificate host names are in ASCII, without a trailing dot', async () => {
   await cli('init', '--members', 'a=münchen.example.', '--directory', scratch.file('named'));
   const { subjectAltName } = new X509Certificate(readFileSync(scratch.file('named/a/member.crt')));
   expect(subjectAltName).toContain('DNS:xn--mnchen-3ya.example,');
 });
 
-it('`rollcall check` names the files of an issuer of tokens that are missing', async () => {
+it('`rollcall check` reports missing files of a JWT issuer', async () => {
   await cli('init', '--members', 'a=127.0.0.1', '--directory', scratch.file('issuer'));
   const file = scratch.file('issuer/a/member.yaml');
   const issuer = {
@@ -87,7 +87,7 @@ it('`rollcall check` names the files of an issuer of tokens that are missing', a
   expect(stdout + stderr).toMatch(/auth\.jwt: .*no\.crt does not exist/);
 });
 
-it('clients learn the address of a further member', async () => {
+it('adding a member adds its address to client.env', async () => {
   const folder = scratch.file('grown');
   await cli('init', '--members', 'a=10.0.0.1', '--directory', folder);
   await cli('certs', 'member', 'b=[fd00::2]', '--join', '10.0.0.1:7400', '--directory', folder);
@@ -95,7 +95,7 @@ it('clients learn the address of a further member', async () => {
   expect(variables).toContain('ROLLCALL_SERVER=10.0.0.1:7400,[fd00::2]:7400\n');
 });
 
-it('a certificate expires with its authority at the latest', async () => {
+it('a certificate never outlives its CA', async () => {
   const nowMs = Date.now();
   const authority = await newAuthority('old', nowMs - (authorityDays - 10) * 86_400_000);
   const { certificate } = await issue(authority, { name: 'a', uri: memberUri('a'), hosts: [], nowMs });
@@ -112,7 +112,7 @@ describe('rollcall certs rotate', () => {
     new X509Certificate(text(certificate)).verify(new X509Certificate(text(authority)).publicKey);
   beforeAll(() => cli('init', '--members', 'a=127.0.0.1', '--directory', folder));
 
-  it('replaces both authorities in three steps, and refuses any other order without a change', async () => {
+  it('rotates both CAs in three steps, and rejects out-of-order steps without changes', async () => {
     const before = text('a/members-ca.crt');
     const refused = async (args: readonly string[], problem: string): Promise<void> => {
       const files = trusted.map(text).join('');
@@ -126,7 +126,7 @@ describe('rollcall certs rotate', () => {
     expect((await certs('rotate')).stdout).toContain('rollcall certs rotate --renew');
     expect(trusted.map(authoritiesIn)).toEqual([2, 2, 2]);
     await refused([], 'rotation is already in progress');
-    // Some may not trust the new authorities yet.
+    // Some members and clients may not trust the new CAs yet.
     await certs('renew');
     expect((await certs('client', 'web')).stdout).toMatch(/web +client +\S+ +old/);
     expect(authoritiesIn('clients/web/ca.crt')).toBe(2);
@@ -150,7 +150,7 @@ describe('rollcall certs rotate', () => {
     await refused(['--finish'], 'no CA rotation is in progress\nnext: if you have just finished, all is done;');
   });
 
-  it('finishes only when the last certificate of an old authority is renewed', async () => {
+  it('finishes only when every certificate from an old CA is renewed', async () => {
     await certs('rotate');
     const old = text('a/member.crt');
     await certs('rotate', '--renew');

@@ -42,12 +42,12 @@ describe('a member that joins a running cluster', () => {
     return members.map(({ memberId, kind }) => `${memberId} ${kind}`);
   }
 
-  it('is taken in as a learner, promoted, leads, and is removed for good', async () => {
+  it('is added as a learner, promoted, becomes leader, and is permanently removed', async () => {
     await joined.says('"event":"joined"');
     let known = await kinds();
     while (known.length < 2) known = await kinds();
     expect(known).toEqual(['d learner', 'dev voter']);
-    // The default of promote is to refuse one that lags.
+    // By default, promote rejects a lagging learner.
     let promoted = await cli('cluster', 'promote', 'd');
     while (promoted.exitCode === exitCodes.conflict) promoted = await cli('cluster', 'promote', 'd');
     expect([promoted.exitCode, promoted.stdout.split('\n')[0]]).toEqual([exitCodes.ok, 'd is a voter']);

@@ -14,8 +14,8 @@ import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts'
 import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { cli, cliWith, startCli } from '../../kit/support/cli/run-cli.ts';
 
-describe('the reasons of docs/reference/json.md', () => {
-  it('are those of the client and of the command line, each once', () => {
+describe('the error reasons in docs/reference/json.md', () => {
+  it('list every client and CLI reason once', () => {
     const page = readFileSync(join(folder, 'json.md'), 'utf8');
     const section = /^## Reasons\n(.*?)^<!--/ms.exec(page)?.[1] ?? '';
     const named = [...section.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name);
@@ -23,7 +23,7 @@ describe('the reasons of docs/reference/json.md', () => {
   });
 });
 
-describe('JSON of the commands', () => {
+describe('JSON output', () => {
   const scratch = new Scratch();
   const seen = new Set<string>();
   const clients: RollcallClient[] = [];
@@ -43,7 +43,7 @@ describe('JSON of the commands', () => {
     scratch.remove();
   });
 
-  /** One with an instance, so that it is there when this is done. */
+  /** Registers an instance too, so that the session exists when this resolves. */
   async function openSession(): Promise<Session> {
     const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
     clients.push(client);
@@ -53,7 +53,7 @@ describe('JSON of the commands', () => {
     return session;
   }
 
-  /** Every line of the text, each of which must be a document, and strictly as it is described. */
+  /** Parses each line as a document, and validates it strictly against its schema. */
   function documents(text: string, name: JsonDocumentName): readonly Readonly<Record<string, unknown>>[] {
     expect(text).toMatch(/\n$/);
     return text
@@ -74,7 +74,7 @@ describe('JSON of the commands', () => {
     return document;
   }
 
-  it('is as described, for each that writes', async () => {
+  it('matches the schema for write commands', async () => {
     const web = ['register', 'web', '--id', 'a', '--endpoint', 'main=http://10.0.0.7:80'];
     const all = [
       '--tag',
@@ -120,7 +120,7 @@ describe('JSON of the commands', () => {
     });
   });
 
-  it('is as described, for each that reads', async () => {
+  it('matches the schema for read commands', async () => {
     await cli('register', 'read', '--id', 'a', '--endpoint', 'main=http://10.0.0.7:80', '--persistent', '--tag', 't');
     expect(await printed('rollcall.services.v1', 'services', '--prefix', 're')).toMatchObject({
       services: [{ service: 'read', instances: 1 }],
@@ -150,7 +150,7 @@ describe('JSON of the commands', () => {
     documents(devDocument.exec(dev.stdout)?.[0] ?? '', 'rollcall.dev.v1');
   });
 
-  it('is as described, for what can be called', async () => {
+  it('matches the schema for traffic commands', async () => {
     const web = ['register', 'call', '--endpoint', 'main=http://10.0.0.7:80', '--version', '1.0.0'];
     await cli(...web, '--id', 'a', '--persistent', '--health', 'http:/healthz');
     await cli(...web, '--id', 'b', '--ttl', '1h');
@@ -192,7 +192,7 @@ describe('JSON of the commands', () => {
     await printed('rollcall.discover.v1', 'discover', 'call');
   });
 
-  it('is as described for the members of a cluster', async () => {
+  it('matches the schema for membership commands', async () => {
     const double = await ClusterDouble.start();
     try {
       const print = (name: JsonDocumentName, ...args: readonly string[]) =>
@@ -213,7 +213,7 @@ describe('JSON of the commands', () => {
     }
   });
 
-  it('is as described for certificates', async () => {
+  it('matches the schema for certificates', async () => {
     const directory = ['--directory', scratch.file('tls')];
     const certificates = [
       { name: 'a', kind: 'member' },
@@ -224,7 +224,7 @@ describe('JSON of the commands', () => {
     expect(await printed('rollcall.certificates.v1', 'certs', 'list', ...directory)).toEqual(made);
   });
 
-  it('is as described for what a command is given at changes', async () => {
+  it('matches the schema for the input of a watch handler', async () => {
     const file = scratch.file('given');
     const copy = `require('node:fs').writeFileSync(${JSON.stringify(file)}, require('node:fs').readFileSync(0))`;
     const { exitCode } = await cli('watch', '--prefix', 're', '--once', '--', process.execPath, '-e', copy);
@@ -234,7 +234,7 @@ describe('JSON of the commands', () => {
 
   it.each([
     [
-      'what the member refuses',
+      'a request that the member rejects',
       ['register', 'x', '--id', 'a', '--endpoint', 'm=p://h:1', '--ttl', '999ms'],
       exitCodes.usage,
       { reason: 'INVALID_FIELD', code: 'INVALID_ARGUMENT', field: 'ttl_ms' },
@@ -272,13 +272,13 @@ describe('JSON of the commands', () => {
     expect([String(document?.['message']).length > 5, String(document?.['hint']).length > 10]).toEqual([true, true]);
   });
 
-  it('tells as an error that nobody listens', async () => {
+  it('reports an unreachable server as an error document', async () => {
     const { exitCode, stderr } = await cli('services', '--server', await deadAddress());
     expect(exitCode).toBe(exitCodes.unavailable);
     expect(documents(stderr, 'rollcall.error.v1')).toMatchObject([{ reason: 'UNREACHABLE', code: 'UNAVAILABLE' }]);
   });
 
-  it('is as described, for rights and history', async () => {
+  it('matches the schema for permissions and history', async () => {
     expect((await cli('role', 'set', 'web', '--allow', 'read=web', '--for', 'token:ci')).exitCode).toBe(exitCodes.ok);
     const rules = ['--allow', 'read,configure=key:default/web/*', '--allow', 'configure=lock:prod/x'];
     const { stderr } = await cli('role', 'set', 'settings', ...rules, '--for', 'token:ci');
@@ -329,7 +329,7 @@ describe('JSON of the commands', () => {
     expect(history).toMatchObject({ service: 'web', changes: [{ identity: 'anonymous' }] });
   });
 
-  it('is as described, for configuration', async () => {
+  it('matches the schema for configuration', async () => {
     expect(await printed('rollcall.config-set.v1', 'config', 'set', 'a', '1')).toMatchObject({ version: 1 });
     const bytes = scratch.file('bytes');
     writeFileSync(bytes, Buffer.from([0, 1]));
@@ -360,7 +360,7 @@ describe('JSON of the commands', () => {
     ]);
   });
 
-  it('is as described, for locks', async () => {
+  it('matches the schema for locks', async () => {
     const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
     clients.push(client);
     const lock = await client.lock('json', { reason: 'a test' });
@@ -369,7 +369,7 @@ describe('JSON of the commands', () => {
     await lock.unlock();
   });
 
-  it('is as described, for backups', async () => {
+  it('matches the schema for backups', async () => {
     const file = scratch.file('backup');
     expect(await printed('rollcall.snapshot.v1', 'snapshot', 'save', file)).toMatchObject({ file });
     expect(await printed('rollcall.snapshot.v1', 'snapshot', 'inspect', file)).toMatchObject({ file });
@@ -389,7 +389,7 @@ describe('JSON of the commands', () => {
     expect(begun).toMatchObject({ formerFolder: '' });
   });
 
-  it('is as described, for copies from and to other registries', async () => {
+  it('matches the schema for import and export', async () => {
     const { process: other } = await startDev();
     onTestFinished(() => other.kill());
     const url = `http://${(JSON.parse(devDocument.exec(other.stdout)?.[0] ?? '') as { web: string }).web}`;
@@ -402,7 +402,7 @@ describe('JSON of the commands', () => {
     expect(await printed('rollcall.sync-status.v1', 'sync', 'status')).toMatchObject({ syncs: [] });
   });
 
-  it('was seen of every document', () => {
+  it('has a test for every schema', () => {
     expect([...seen].sort()).toEqual(Object.keys(jsonDocuments).sort());
   });
 });

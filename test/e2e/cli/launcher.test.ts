@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { programFrame } from '../../../src/base/system-program.ts';
 import { root } from '../../kit/project/project.ts';
 
-// Stands in for the command line: uses the pool once, then says how many threads the process has.
+// A stub of the CLI: uses the thread pool once, then prints the thread count.
 const countThreads = `
 const { readdirSync, stat } = require('node:fs');
 stat('.', () => {
@@ -33,7 +33,7 @@ describe('the launcher', () => {
     return spawnSync(process.execPath, [launcher], { env, encoding: 'utf8' });
   }
 
-  it('gives the process a pool of sixteen threads, unless the environment says otherwise', (context) => {
+  it('sets the thread pool size to 16, unless the environment overrides it', (context) => {
     if (process.platform !== 'linux') context.skip('counts threads in /proc, which only Linux has');
     expect(readdirSync('/proc/self/task').length).toBeGreaterThan(1);
     const { UV_THREADPOOL_SIZE: _set, ...env } = process.env;
@@ -45,7 +45,7 @@ describe('the launcher', () => {
     expect(counted({ UV_THREADPOOL_SIZE: '7' })).toEqual({ size: '7', threads: base + 7 });
   });
 
-  it('ends by a signal as the first process of a container, until the program handles them itself', (context) => {
+  it('exits on a signal as PID 1, until the program installs its own handlers', (context) => {
     if (process.platform !== 'linux') context.skip('finds its number in /proc, which only Linux has');
     const preload = join(folder, 'first.cjs');
     writeFileSync(preload, "Object.defineProperty(process, 'pid', { value: 1 });\n");
@@ -57,7 +57,7 @@ describe('the launcher', () => {
     expect(run(`process.on('SIGTERM', () => process.exit(7));\n${struck}`, env)).toMatchObject({ status: 7 });
   });
 
-  it('opens no debugger at SIGUSR1', (context) => {
+  it('does not open the debugger on SIGUSR1', (context) => {
     if (process.platform !== 'linux') context.skip('finds its number in /proc, which only Linux has');
     const struck = `const { readlinkSync } = require('node:fs');
       process.kill(Number(readlinkSync('/proc/self')), 'SIGUSR1');
@@ -65,13 +65,13 @@ describe('the launcher', () => {
     expect(run(struck, process.env)).toMatchObject({ status: 0, signal: null, stderr: '' });
   });
 
-  it('says why when the program cannot be loaded', () => {
+  it('reports why the program cannot be loaded', () => {
     const result = run("throw new Error('no such luck');", process.env);
     expect(result.status).toBe(1);
     expect(result.stderr).toMatch(/^rollcall could not start: Error: no such luck/);
   });
 
-  it('refuses a Node.js that is too old', () => {
+  it('rejects a Node.js that is too old', () => {
     const preload = join(folder, 'older.cjs');
     writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '20.18.3' });\n");
     const result = run('process.exitCode = 0;', { ...process.env, NODE_OPTIONS: `--require ${preload}` });

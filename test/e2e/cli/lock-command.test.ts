@@ -36,7 +36,7 @@ const waits = (name: string): Promise<true> =>
   });
 
 describe('rollcall lock', () => {
-  it('runs one command after the other, each with a greater token, and ends with their codes', async () => {
+  it('serializes commands, gives them increasing fencing tokens, and returns their exit codes', async () => {
     const tell = 'echo "$ROLLCALL_LOCK $ROLLCALL_FENCE"';
     const first = lock('one', `${tell}; until [ -e "$NOTES" ]; do sleep 0.05; done; exit 7`);
     await first.says('one ');
@@ -55,7 +55,7 @@ describe('rollcall lock', () => {
     expect(b).toBeGreaterThan(a);
   });
 
-  it('passes signals on, and keeps the lock until the command has ended', async () => {
+  it('forwards signals, and holds the lock until the command exits', async () => {
     const onSignal = 'sleep 0.3; echo done > $NOTES.signals; exit 3';
     const first = lock('signals', `trap "${onSignal}" TERM; echo up; while :; do sleep 0.05; done`);
     await first.says('up');
@@ -92,7 +92,7 @@ describe('rollcall lock', () => {
     each.signal('SIGCONT');
   });
 
-  it('says how to write it without a command', async () => {
+  it('prints a usage hint if the command is missing', async () => {
     const each = start('lock', 'x');
     expect(await each.exitCode).toBe(2);
     expect(each.stderr).toContain('write it after --');

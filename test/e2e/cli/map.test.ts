@@ -1,4 +1,4 @@
-// The map of three real members, whose clients are spread over them.
+// The service map on three real members, with clients spread across them.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -79,7 +79,7 @@ it('shows ten services that call each other, in the terminal, in metrics and bef
   expect((await run(['drain', 's1', '--id', 'later'])).stderr).toMatch(/^s1 is called by s0 \([\d.]+\/s\)$/m);
 });
 
-it('names a program in another language by what it registers, and a proxy by its cluster', async () => {
+it('identifies a raw gRPC client by its registration, and a proxy by its cluster', async () => {
   const channel = new Client(addressOf(1), credentials.createInsecure());
   const same = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
   const [watch, renewals] = [methods.watch, methods.keepAlive].map((path) =>
@@ -98,7 +98,7 @@ it('names a program in another language by what it registers, and a proxy by its
   );
 });
 
-it('shows an arrow only to those who may read both services, and believes no foreign name', async () => {
+it('shows an edge only to readers of both services, and ignores a spoofed caller name', async () => {
   const tokenWith = async (name: string, read: readonly string[], registers: readonly string[] = []) => {
     const rules = [
       ...read.map((service) => ({ verbs: ['read' as const], service: `default/${service}` })),
@@ -120,7 +120,7 @@ it('shows an arrow only to those who may read both services, and believes no for
   await vi.waitFor(async () => expect(await seenWith(both)).toEqual(['shop bank', 'token:liar bank']), soon);
   expect(await seenWith(onlyBank)).toEqual(['token:liar bank']);
   expect(await seenWith(onlyShop)).toEqual([]);
-  // Without the right, the error and `rollcall trace` say which one is missing.
+  // Both the error and `rollcall trace` name the missing permission.
   const missing = 'token:only-shop has no right to read default/bank';
   await expect(clientAt(0, { token: onlyShop }).fetch('bank', '/')).rejects.toThrow(missing);
   const traced = await run(['trace', 'bank'], onlyShop);

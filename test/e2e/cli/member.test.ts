@@ -74,7 +74,7 @@ describe('the command line and a real member', () => {
     expect(absent.stderr).toContain('was not registered');
   });
 
-  it('does not know what was never registered, and says what the member refuses', async () => {
+  it('reports unknown services and rejected requests', async () => {
     for (const args of [
       ['discover', 'nobody'],
       ['watch', 'nobody', '--once'],
@@ -87,7 +87,7 @@ describe('the command line and a real member', () => {
     expect((await cli(...web, 'x', '--lease', '424242')).exitCode).toBe(exitCodes.notFound);
   });
 
-  it('keeps an instance alive beyond its TTL and deregisters it in the end, as a watch sees', async () => {
+  it('keeps an instance alive beyond its TTL and deregisters it on exit, as a watch confirms', async () => {
     const watch = startCli('watch', 'web');
     await until(() => watch.stdout().includes('there at revision'), 'the snapshot');
     const keeper = startCli(...web, 'kept', '--ttl', '3s', '--keep-alive');
@@ -101,7 +101,7 @@ describe('the command line and a real member', () => {
     expect(await watch.exitCode).toBe(exitCodes.ok);
   });
 
-  it('ends a kept instance whose id another takes, or that somebody deregisters, and says so', async () => {
+  it('exits --keep-alive with an error if the instance is taken over or deregistered', async () => {
     const keep = [...web, 'taken', '--ttl', '10s', '--keep-alive'];
     const first = startCli(...keep);
     await until(() => first.stdout().includes('registered web/taken'), 'the first');
@@ -126,7 +126,7 @@ describe('the command line and a real member', () => {
     expect(await third.exitCode).toBe(exitCodes.ok);
   });
 
-  it('tells with --since and --once what happened, then ends', async () => {
+  it('replays changes and exits with --since and --once', async () => {
     const { stdout } = await cli(...web, 'since-1', '--persistent', '--output', 'json');
     const { revision } = JSON.parse(stdout) as { revision: number };
     await cli('deregister', 'web', '--id', 'since-1', '--reason', 'to see it');
@@ -143,7 +143,7 @@ describe('the command line and a real member', () => {
     expect(stdout.split('\n')[1]).toMatch(/^dev +leader /);
   });
 
-  it('ends quietly when nobody reads its output', async () => {
+  it('exits quietly when its output pipe is closed', async () => {
     const watch = rollcall('watch', 'web', '--output', 'json');
     watch.stdout?.once('data', () => watch.stdout?.destroy());
     await until(() => watch.text !== '', 'the snapshot', 50_000);
@@ -152,7 +152,7 @@ describe('the command line and a real member', () => {
     expect([exitCode, watch.text.split('\n').length]).toEqual([0, 2]);
   });
 
-  it('ends at Ctrl-C and takes its temporary directory along', async () => {
+  it('exits on Ctrl-C and removes its temporary directory', async () => {
     const ended = once(dev, 'exit');
     dev.kill('SIGINT');
     const printed = dev.text.length;

@@ -14,7 +14,7 @@ afterEach(async () => {
 
 afterAll(() => client.close());
 
-/** Like most scripts, this one does not pass signals on. It prints the id of the process that it starts. */
+/** Like most scripts, this one does not forward signals. It prints the id of the process that it starts. */
 const script = 'sleep 1000 & echo "worker $!"; wait; echo done';
 
 function start(args: readonly string[], text = script): RollcallProcess {
@@ -28,7 +28,7 @@ async function workerOf(each: RollcallProcess): Promise<number> {
   return Number(/^worker (\d+)\n/m.exec(each.stdout)?.[1]);
 }
 
-/** A zombie does not run. */
+/** A zombie does not count as running. */
 function isRunning(pid: number): boolean {
   return /^[^Z]/.test(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout);
 }
@@ -38,7 +38,7 @@ const lock = ['lock', 'group'];
 const watch = ['watch', 'group'];
 const watchOnce = ['watch', 'group', '--once'];
 
-describe('what a command has started', () => {
+describe('a descendant of the command', () => {
   it.each([
     ['run', 'SIGTERM', run],
     ['run', 'SIGINT', run],
@@ -47,7 +47,7 @@ describe('what a command has started', () => {
     ['lock', 'SIGINT', lock],
     ['watch', 'SIGTERM', watch],
     ['watch --once', 'SIGTERM', watchOnce],
-  ] as const)('ends with rollcall %s after %s', async (_, signal, args) => {
+  ] as const)('is stopped with rollcall %s after %s', async (_, signal, args) => {
     const each = start(args);
     const worker = await workerOf(each);
     each.signal(signal);
@@ -55,7 +55,7 @@ describe('what a command has started', () => {
     expect(isRunning(worker)).toBe(false);
   });
 
-  it('is killed after the grace if it ignores SIGTERM', async () => {
+  it('is killed after the grace period if it ignores SIGTERM', async () => {
     const each = start(['lock', 'deaf', '--grace', '300ms'], `trap '' TERM; (${script}) & trap - TERM; wait`);
     const worker = await workerOf(each);
     each.signal('SIGTERM');
@@ -64,7 +64,7 @@ describe('what a command has started', () => {
     expect(each.stderr).toContain('what /bin/sh has started still runs 300ms after SIGTERM: killing it');
   });
 
-  it('ends before another process gets a lock that was lost', async () => {
+  it('is stopped before another process acquires a lost lock', async () => {
     const each = start(['lock', 'lost-group', '--ttl', '5s']);
     const worker = await workerOf(each);
     const { locks } = await client.listLocks({ prefix: 'lost-group' });
@@ -73,7 +73,7 @@ describe('what a command has started', () => {
     expect(isRunning(worker)).toBe(false);
   });
 
-  it('ends if its service has ended by itself', async () => {
+  it('is stopped if its service exits by itself', async () => {
     const each = start(run, 'sleep 1000 & echo "worker $!"; exit 3');
     const worker = await workerOf(each);
     expect(await each.exitCode).toBe(3);
@@ -83,7 +83,7 @@ describe('what a command has started', () => {
   it.each([
     ['lock', lock],
     ['watch --once', watchOnce],
-  ])('goes on, aloud, if the command of rollcall %s has ended by itself', async (_, args) => {
+  ])('keeps running, with a warning, if the command of rollcall %s exits by itself', async (_, args) => {
     const each = start(args, 'sleep 1000 >&- 2>&- & echo "worker $!"');
     const worker = await workerOf(each);
     expect(await each.exitCode).toBe(0);

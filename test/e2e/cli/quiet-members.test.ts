@@ -1,4 +1,4 @@
-// Commands beside a member that is off: its machine drops what comes, without a word.
+// Commands when one member is powered off, so that packets to it are silently dropped.
 import { afterEach, beforeEach, expect, inject, it } from 'vitest';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
@@ -25,11 +25,11 @@ async function endOf(process: RollcallProcess): Promise<number | string> {
   return process.exitCode;
 }
 
-it.each([[['services']], [['cluster', 'status']]])('%j ends once it has its answer', async (args) => {
+it.each([[['services']], [['cluster', 'status']]])('%j exits as soon as it has a response', async (args) => {
   expect(await endOf(start(...args))).toBe(0);
 });
 
-it('a watch begins, and ends with SIGTERM', async () => {
+it('a watch starts, and exits on SIGTERM', async () => {
   const watch = start('watch', 'quiet-members');
   await watch.says('instances there');
   watch.signal('SIGTERM');

@@ -8,12 +8,12 @@ import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process
 
 const services = 20;
 const callers = 20;
-/** No restart begins later, so that a slow machine is not overrun. */
+/** No restart begins after this time, to limit the test on slow machines. */
 const restartMsMax = 60_000;
-/** Callers use what they have found for up to so long, ms. */
+/** Maximum delay between resolving an address and calling it, ms. */
 const thinkMsMax = 200;
 
-/** Answers each call after a moment, and ends when all calls are answered. */
+/** A server that responds after a short delay, and finishes in-flight calls before it exits. */
 const program = `
 const { createServer } = require('node:http');
 const server = createServer((_, answer) => setTimeout(() => answer.end('ok'), 20));
@@ -42,12 +42,12 @@ async function start(id: string): Promise<RollcallProcess> {
   const args = ['run', 'web', '--id', id, ...endpoint, '--', process.execPath, '-e', program];
   const started = new RollcallProcess(args, { ROLLCALL_SERVER: cluster.clientAddresses.join() });
   running.push(started);
-  // It takes over if the members have not heard the old one leave.
+  // It takes over the id if the old process was not deregistered.
   await started.says(/(?:registered|took over) web/);
   return started;
 }
 
-/** One call over a connection of its own, as new callers make it. */
+/** Makes one call on a new connection, as a new caller would. */
 function call(address: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const request = get({ host: address, port, agent: false, timeout: 10_000 }, (response) => {
@@ -63,7 +63,7 @@ interface Caller {
   readonly failures: string[];
 }
 
-/** Calls the service until the signal: in turn as Resolve says, and as a resolver picks. */
+/** Calls the service until aborted, alternating between Resolve and a client-side resolver. */
 async function keepCalling(signal: AbortSignal): Promise<Caller> {
   const caller: Caller = { calls: 0, failures: [] };
   const client = new RollcallClient({ servers: cluster.clientAddresses });

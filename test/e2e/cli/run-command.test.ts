@@ -34,7 +34,7 @@ interface RunOptions {
   readonly input?: string;
 }
 
-/** Listens, says so, and goes on until a signal that the code of a test takes. */
+/** A server that announces when it listens, and runs until a signal that the test's code handles. */
 const listening = `
 const { appendFileSync } = require('node:fs');
 const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
@@ -64,7 +64,7 @@ async function instanceOf(service: string): Promise<Instance | undefined> {
   return instances[0];
 }
 
-/** Follows one service until what is there is so. */
+/** Watches a service until the predicate holds. */
 async function seen(service: string, holds: (instance: Instance | undefined) => boolean): Promise<void> {
   const watch = client.watch({ service });
   for await (const _ of watch) {
@@ -73,7 +73,7 @@ async function seen(service: string, holds: (instance: Instance | undefined) => 
 }
 
 describe('rollcall run', () => {
-  it('registers a command when it listens, deregisters it before the signal, and ends with its code', async () => {
+  it('registers a command once it listens, deregisters it before signalling, and returns its exit code', async () => {
     const discover = `rollcall=require('node:child_process').execFileSync(process.execPath,
       [${JSON.stringify(launcher)}, 'discover', process.env.ROLLCALL_SERVICE, '--output', 'json']);`;
     const { service, process: each } = run(
@@ -103,14 +103,14 @@ describe('rollcall run', () => {
     expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ROLLCALL_SERVER: address })} 0 `);
   });
 
-  it('says so where something else answers at the port before the command runs', async () => {
+  it('warns if the port is in use before the command starts', async () => {
     const [first = ''] = address.split(',');
     const { process: each } = run('process.exit(0)', { args: ['--check', `tcp://${first}`] });
     await each.says(`${first} answers before`);
     expect(await each.exitCode).toBe(0);
   });
 
-  it('passes other signals on and stays', async () => {
+  it('forwards other signals and stays registered', async () => {
     const signals = ['SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
     const { service, process: each } = run(
       `${listening} for (const each of ${JSON.stringify(signals)}) process.on(each, () => note(each));`,
@@ -125,7 +125,7 @@ describe('rollcall run', () => {
     expect(each.running).toBe(true);
   });
 
-  it('gives Ctrl-C of a terminal to the command once', async () => {
+  it('delivers Ctrl-C to the command exactly once', async () => {
     const { service, process: each } = run(
       `${listening} process.on('SIGINT', () => { note('SIGINT'); setTimeout(() => process.exit(0), 300); });`,
     );
@@ -137,7 +137,7 @@ describe('rollcall run', () => {
     expect(await instanceOf(service)).toBeUndefined();
   });
 
-  it('gives Ctrl-C of a terminal to what the command has started as well', async () => {
+  it('delivers Ctrl-C to descendants of the command too', async () => {
     const code = `${listening} process.on('SIGINT', () => { note('SIGINT'); process.exit(0); });`;
     const args = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
     const script = `"${process.execPath}" -e "$CODE"; true`;
@@ -150,7 +150,7 @@ describe('rollcall run', () => {
     expect(scratch.read(service)).toBe('SIGINT ');
   });
 
-  it('kills a command that goes on after the grace, aloud', async () => {
+  it('kills the command with a warning after the grace period', async () => {
     const { process: each } = run(`${listening} process.on('SIGTERM', () => {});`, {
       args: ['--no-drain', '--grace', '300ms'],
     });
@@ -160,7 +160,7 @@ describe('rollcall run', () => {
     expect(each.stderr).toMatch(/\(pid \d+\) still runs 300ms after SIGTERM: killing it\n/);
   });
 
-  it('kills it at once at a second signal', async () => {
+  it('kills the command immediately on a second signal', async () => {
     const { service, process: each } = run(`${listening} process.on('SIGTERM', () => note('SIGTERM'));`, {
       args: ['--no-drain', '--grace', '1h'],
     });
@@ -175,13 +175,13 @@ describe('rollcall run', () => {
   it.each([
     ['its exit code', 'process.exit(3)', 3],
     ['128 and its signal', "process.kill(process.pid, 'SIGKILL')", 128 + 9],
-  ])('ends with %s when it ends by itself', async (_, code, exitCode) => {
+  ])('exits with %s when the command ends by itself', async (_, code, exitCode) => {
     const { service, process: each } = run(code, { args: ['--quiet', '--no-wait'] });
     expect([await each.exitCode, each.stderr, each.stdout]).toEqual([exitCode, '', '']);
     expect(await instanceOf(service)).toBeUndefined();
   });
 
-  it('ends with 127 and 126 where it cannot be started, as shells do', async () => {
+  it('exits with 127 or 126 if the command cannot be started, as shells do', async () => {
     const file = scratch.file('no-program');
     writeFileSync(file, 'text');
     chmodSync(file, 0o644);
@@ -194,13 +194,13 @@ describe('rollcall run', () => {
     expect(told).toMatchObject({ schema: 'rollcall.error.v1', reason: 'COMMAND_NOT_STARTED', exitCode: 126 });
   });
 
-  it('leaves standard input, output and error to the command', async () => {
+  it('passes standard input, output and error through to the command', async () => {
     const code = "process.stdin.pipe(process.stdout); process.stderr.write('aside')";
     const { process: each } = run(code, { args: ['--quiet', '--no-wait'], input: 'as it came' });
     expect([await each.exitCode, each.stdout, each.stderr]).toEqual([0, 'as it came', 'aside']);
   });
 
-  it('goes by its check: registered when it passes, down while it fails', async () => {
+  it('registers when the check passes, and marks the instance down while it fails', async () => {
     const { service, process: each } = run(
       `${listening} health = 503; setImmediate(note, 'runs');
        process.on('SIGUSR1', () => { health = 204; }); process.on('SIGUSR2', () => { health = 500; });`,
@@ -221,7 +221,7 @@ describe('rollcall run', () => {
     );
   });
 
-  it('goes by a command that checks, which has the environment of the service', async () => {
+  it('runs --check-command with the environment of the service', async () => {
     const script = `test "$ROLLCALL_ID" = one && test -f '${scratch.file('healthy')}' || { echo no file; exit 3; }`;
     const args = ['--id', 'one', '--check-command', script, '--check-interval', '30ms', '--check-failures', '2'];
     const { service, process: each } = run(`${listening} note('runs')`, { args });
@@ -234,7 +234,7 @@ describe('rollcall run', () => {
     await each.says(/its check fails \(.+ ended with 3: no file\): the instance is down\n/s);
   });
 
-  it('says that a command has ended before it was ready, and what to do', async () => {
+  it('prints a hint if the command exits before it is ready', async () => {
     const failed = run('process.exit(3)', { args: ['--quiet'] });
     const forked = run('process.exit(0)', { args: ['--check', 'http://127.0.0.1:9/health'] });
     expect([await failed.process.exitCode, await forked.process.exitCode]).toEqual([3, 0]);
@@ -244,7 +244,7 @@ describe('rollcall run', () => {
     expect(forked.process.stderr).toMatch(/exited with 0 before http:\S+ answered; .+ stays in the foreground\n$/);
   });
 
-  it('says that the announced address takes no connection, where another one with its port does', async () => {
+  it('warns if the port is open on another address but not on the advertised one', async () => {
     const command = ['--', process.execPath, '-e', listening.replace('.PORT)', ".PORT, '127.0.0.1')")];
     const args = ['--port-env', 'PORT', '--endpoint', 'main=http://[::1]:{port}'];
     const found = runCommand('elsewhere', [...args, ...command]);
@@ -257,7 +257,7 @@ describe('rollcall run', () => {
     }
   });
 
-  it('ends a command that is not ready in time', async () => {
+  it('stops a command that is not ready in time', async () => {
     const { service, process: each } = run(
       "setInterval(() => {}, 1e6); process.on('SIGTERM', () => process.exit(0));",
       { args: ['--start-timeout', '300ms'] },
@@ -267,7 +267,7 @@ describe('rollcall run', () => {
     expect(await instanceOf(service)).toBeUndefined();
   });
 
-  it('starts nothing where the command line is wrong', async () => {
+  it('starts nothing after a usage error', async () => {
     const endpoint = ['--endpoint', 'main=http://127.0.0.1:80'];
     const wrong = [
       runCommand('ttl', [...endpoint, '--ttl', '999ms', '--', 'touch', scratch.file('started')]),

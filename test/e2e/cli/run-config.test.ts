@@ -22,7 +22,7 @@ afterAll(() => {
   scratch.remove();
 });
 
-/** A server that notes the variable GREETING. */
+/** A server that records the variable GREETING. */
 const server = `
 const { appendFileSync, readFileSync } = require('node:fs');
 const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
@@ -34,7 +34,7 @@ function run(service: string, args: readonly string[], code = server): RollcallP
   return runCommand(service, args, [process.execPath, '-e', code]);
 }
 
-/** The same below a shell that does not pass signals on. */
+/** Runs the server under a shell that does not forward signals. */
 function runScript(service: string, args: readonly string[], code = server): RollcallProcess {
   return runCommand(service, args, ['/bin/sh', '-c', '"$0" -e "$1"; true', process.execPath, code]);
 }
@@ -57,7 +57,7 @@ function newService(): string {
 }
 
 describe('rollcall run --with-config', () => {
-  it('restarts what a script has started, which must leave its port', async () => {
+  it('restarts a server that a script started, releasing its port first', async () => {
     const service = newService();
     await client.config.put(`${service}/greeting`, 'one');
     const each = runScript(service, ['--with-config', service, '--on-config-change', 'restart']);
@@ -95,7 +95,7 @@ describe('rollcall run --with-config', () => {
     expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
   });
 
-  it('leaves a command alone that the system would not start with the next settings', async (context) => {
+  it('does not restart a command if the new settings exceed OS limits', async (context) => {
     const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -s'], { encoding: 'utf8' });
     if (process.platform !== 'linux' || stdout !== '8192\n') context.skip('needs the usual limits of Linux: 2 MB');
     const service = newService();
@@ -112,7 +112,7 @@ describe('rollcall run --with-config', () => {
     expect(scratch.read(service)).toBe('undefined ');
   });
 
-  it('leaves a command alone whose program is not there at the moment', async () => {
+  it('does not restart a command whose executable is missing', async () => {
     const service = newService();
     const program = scratch.file(`${service}.sh`);
     writeFileSync(program, '#!/bin/sh\necho started; exec sleep 1000', { mode: 0o755 });
@@ -162,7 +162,7 @@ describe('rollcall run --with-config', () => {
 
   it.each([
     [
-      'two keys that are one variable',
+      'two keys that map to the same variable',
       { 'a-b': '1', 'a/b': '1' },
       [],
       /error: the key a\/b and a-b would both be \$A_B/,

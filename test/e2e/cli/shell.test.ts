@@ -24,7 +24,7 @@ afterAll(() => {
   scratch.remove();
 });
 
-/** A line of a shell that runs in this time, with `$ROLLCALL` for the program. */
+/** Runs a shell command line with a timeout. `$ROLLCALL` is the program. */
 function shell(line: string): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
   return spawnSync('bash', ['-c', line.replaceAll('$ROLLCALL', environment.ROLLCALL)], {
     env: environment,
@@ -44,13 +44,13 @@ describe('standard output', () => {
     if (process.platform !== 'linux') context.skip('needs /dev/full and /proc, which only Linux has');
   });
 
-  it('ends a watch when its reader leaves, although nothing changes', () => {
+  it('ends an idle watch when its reader closes the pipe', () => {
     const { status, stdout } = shell('$ROLLCALL watch unread | head -1; exit ${PIPESTATUS[0]}');
     expect([status, stdout]).toEqual([0, expect.stringMatching(/^0 instances there at revision \d+, .+\n$/)]);
   });
 
   it.each([['$ROLLCALL services'], ['$ROLLCALL watch'], ['$ROLLCALL services --output json']])(
-    'is told to be full, and not as a fault of the program: %s > /dev/full',
+    'reports a full disk as a write error, not a bug: %s > /dev/full',
     (line) => {
       const { status, stderr } = shell(`${line} > /dev/full`);
       expect([status, stderr]).toEqual([1, expect.stringContaining('standard output could not be written')]);
@@ -58,7 +58,7 @@ describe('standard output', () => {
     },
   );
 
-  it('does not hold up the end of a watch by a reader that has stopped', async () => {
+  it('does not block the exit of a watch if its reader has stalled', async () => {
     const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
     const metadata = { text: 'x'.repeat(7_000) };
     const items = Array.from({ length: 100 }, (_, i) => ({ service: 'large', id: `i${i}`, endpoints, metadata }));
@@ -90,7 +90,7 @@ async function endOf(child: ChildProcess): Promise<number | null> {
 }
 
 describe('signals', () => {
-  it('take the temporary data of dev along when the terminal is closed', async () => {
+  it('closing the terminal removes the temporary data of dev', async () => {
     const dev = start('dev', '--port', '0', '--output', 'json');
     await dev.says(devDocument);
     const { directory } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { directory: string };
@@ -100,12 +100,12 @@ describe('signals', () => {
     expect([await dev.exitCode, existsSync(directory)]).toEqual([0, false]);
   });
 
-  it('of Ctrl-Z stop the command of run as well, until the shell lets both go on', async (context) => {
+  it('Ctrl-Z also suspends the command of run, until the shell resumes both', async (context) => {
     if (process.platform !== 'linux') context.skip('reads states in /proc, which only Linux has');
     const command = `sh -c 'echo $$ > ${scratch.file('command')}; exec sleep 50'`;
     const run = `${environment.ROLLCALL} run stopped --no-wait --endpoint main=http://127.0.0.1:9 -- ${command}`;
     writeFileSync(scratch.file('job'), `${run} & echo $! > ${scratch.file('run')}; wait -f $!`);
-    // A shell has job control on a terminal alone, which this program of util-linux gives it.
+    // Job control needs a terminal, which `script` from util-linux provides.
     const job = spawn('script', ['-qec', `bash -m ${scratch.file('job')}`, '/dev/null'], {
       env: environment,
       stdio: 'ignore',
@@ -129,7 +129,7 @@ describe('signals', () => {
   });
 });
 
-/** `S` sleeps, `T` is stopped; empty: there is no such process. */
+/** The process state: `S` sleeping, `T` stopped, '' no such process. */
 function stateOf(pid: number): string {
   try {
     return / ([A-Z]) /.exec(readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/^.*\)/, ''))?.[1] ?? '';

@@ -27,7 +27,7 @@ async function told(...args: readonly string[]): Promise<string> {
   return stdout + stderr;
 }
 
-/** The two lines of a failure. */
+/** Expects a failure, and returns its `error:` and `next:` lines. */
 async function refused(exitCode: number, ...args: readonly string[]): Promise<string> {
   const ended = await snapshot(...args);
   expect([ended.exitCode, ended.stdout]).toEqual([exitCode, '']);
@@ -56,12 +56,12 @@ afterAll(() => {
 });
 
 describe('rollcall snapshot save', () => {
-  it('writes a file for the user alone, and leaves no other', () => {
+  it('writes an owner-only file, and leaves no temporary file', () => {
     expect(statSync(backup).mode & 0o777).toBe(0o600);
     expect(readdirSync(scratch.path).filter((name) => name.includes('.part'))).toEqual([]);
   });
 
-  it('replaces a file only with --force, and nothing that is no file', async () => {
+  it('overwrites only regular files, and only with --force', async () => {
     const file = scratch.file('other');
     writeFileSync(file, 'precious');
     expect(await refused(exitCodes.usage, 'save', file)).toMatch(/other exists\nnext: .*--force/);
@@ -75,13 +75,13 @@ describe('rollcall snapshot save', () => {
     expect(await refused(exitCodes.usage, 'save', scratch.file('absent/x'))).toContain('does not exist');
   });
 
-  it('names the member whose state a stale backup has', async () => {
+  it('reports which member a stale backup came from', async () => {
     expect(await told('save', scratch.file('stale'), '--stale')).toMatch(
       /^note: this is the state of member .+\nsaved /,
     );
   });
 
-  it('advises to free space if the target disk is full', async () => {
+  it('suggests freeing space if the target disk is full', async () => {
     const file = scratch.file('full');
     vi.spyOn(NewFile.prototype, 'write').mockRejectedValueOnce(
       Object.assign(new Error('full'), { code: 'ENOSPC', path: file }),
@@ -90,7 +90,7 @@ describe('rollcall snapshot save', () => {
     expect(readdirSync(scratch.path).filter((name) => name.startsWith('full'))).toEqual([]);
   });
 
-  it('leaves nothing if no member answers or Ctrl-C ends it', async () => {
+  it('leaves no file if no member responds, or on Ctrl-C', async () => {
     const file = scratch.file('none');
     await refused(exitCodes.unavailable, '--server', '127.0.0.1:1', 'save', file);
     const signal = AbortSignal.abort();
@@ -109,7 +109,7 @@ describe('rollcall snapshot save', () => {
     expect(terminal.text).toBe('');
   });
 
-  it('says on a terminal how far it is, and removes that line', async () => {
+  it('shows a progress line on a terminal, and erases it', async () => {
     const stderr = Object.assign(new Captured(), { isTTY: true });
     expect(await runCli(['snapshot', 'save', scratch.file('shown')], testIo({ stderr }))).toBe(exitCodes.ok);
     const [, ...shown] = stderr.text.split('\r\u001b[K');
@@ -119,7 +119,7 @@ describe('rollcall snapshot save', () => {
 });
 
 describe('rollcall snapshot inspect and verify', () => {
-  it('show where a backup comes from and what it has, without a member', async () => {
+  it('show the origin and contents of a backup offline', async () => {
     const { clusterId } = await client.status();
     const text = await told('--server', '127.0.0.1:1', 'inspect', backup);
     expect(text).toMatch(new RegExp(`^cluster +${clusterId}$`, 'm'));
@@ -131,7 +131,7 @@ describe('rollcall snapshot inspect and verify', () => {
     expect(counts['services']).toBeGreaterThanOrEqual(2);
   });
 
-  it('name what is wrong with a file, and where', async () => {
+  it('report corruption with its offset', async () => {
     const good = readFileSync(backup);
     const verify = async (bytes: Uint8Array): Promise<string> => {
       writeFileSync(scratch.file('bad'), bytes);
@@ -162,7 +162,7 @@ describe('rollcall snapshot inspect and verify', () => {
 });
 
 describe('rollcall snapshot restore', () => {
-  it('wants to know where to, before it reads anything', async () => {
+  it('requires a target before reading the backup', async () => {
     expect(await refused(exitCodes.usage, 'restore', scratch.file('gone'))).toMatch(/next: choose --into-running/);
     expect(await refused(exitCodes.usage, 'restore', '-', '--into-running')).toContain('save it to a file first');
     const gone = ['restore', scratch.file('gone')];
@@ -174,7 +174,7 @@ describe('rollcall snapshot restore', () => {
     );
   });
 
-  it('says what it would do, and does it: missing and changed records come back, all others stay', async () => {
+  it('previews and restores missing and changed records, leaving others untouched', async () => {
     const restore = ['--namespace', namespace, 'snapshot', 'restore', backup, '--into-running'];
     const leftOut = `${leased}note: --into-running never restores sessions, locks, drains, routes, other clusters, access rules, tokens or history\n`;
     expect((await cli(...restore)).stderr).toBe(`0 added, 0 changed, 7 unchanged\n${leftOut}`);
@@ -219,7 +219,7 @@ describe('rollcall snapshot restore', () => {
     ]);
   });
 
-  it('restores only what is asked for', async () => {
+  it('restores only the selected records', async () => {
     const of = async (...flags: readonly string[]): Promise<string> =>
       (await cli('--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--dry-run', ...flags))
         .stderr;
@@ -230,7 +230,7 @@ describe('rollcall snapshot restore', () => {
     );
   });
 
-  it('restores the others if the cluster refuses one, and says why', async () => {
+  it('reports a rejected record, and restores the rest', async () => {
     for (const id of ['a', 'b']) await client.deregister({ namespace, service: 'db', id });
     // A process takes an id just after the command has seen that it is free.
     const taken = { namespace, service: 'db', id: 'b', endpoints: [endpoint] };
@@ -259,7 +259,7 @@ describe('rollcall snapshot restore', () => {
     ]);
   });
 
-  it('writes nothing from a damaged backup', async () => {
+  it('writes nothing from a corrupt backup', async () => {
     const bytes = readFileSync(backup);
     writeFileSync(scratch.file('cut'), bytes.subarray(0, -1));
     await client.config.delete('web/a', { namespace });

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { forgetLogin, readLogin, storeLogin } from '../../../src/cli/access/stored-login.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
-it('a user without a home is told what to set, and can then log in', () => {
+it('a user without a home directory is told which variable to set, and can then log in', () => {
   const scratch = new Scratch();
   const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
     throw new Error('uv_os_homedir returned ENOENT');

@@ -1,4 +1,4 @@
-// `sync`, `import` and `export` between two real members, one of which stands for Consul.
+// `sync`, `import` and `export` between two real members, one of which acts as Consul.
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
@@ -41,7 +41,7 @@ async function addHere(service: string, id: string, port: number, more = {}): Pr
   await client.register({ instance: { service, id, endpoints, ...more }, lifetime: { persistent: true } });
 }
 
-/** What the clients of Consul call. */
+/** The instances that Consul clients would call. */
 async function calledThere(service: string): Promise<readonly string[]> {
   const entries = (await (await fetch(`${url}/v1/health/service/${service}?passing`)).json()) as {
     Service: { ID: string };
@@ -86,7 +86,7 @@ afterAll(async () => {
 });
 
 describe('rollcall sync', () => {
-  it('copies both ways without an echo, shows it, and goes on in a second process', async () => {
+  it('syncs both ways without loops, reports its status, and fails over to a second process', async () => {
     const [port] = await freePorts(1);
     await addThere('web', 'old', 1);
     await addThere('web', 'portless', 0);
@@ -133,7 +133,7 @@ describe('rollcall sync', () => {
     expect(await rollcall('sync', 'status')).toMatchObject({ exitCode: 0, stdout: '' });
   });
 
-  it('leaves a real registration alone that has the id of a copy, and changes a copy in its place', async () => {
+  it('preserves a real registration with the id of a copy, and updates copies in place', async () => {
     await addThere('db', 'a', 1);
     await addThere('db', 'b', 2);
     await addHere('db', 'a@ids', 9);
@@ -147,7 +147,7 @@ describe('rollcall sync', () => {
       .toMatchObject([real, { incarnation: copy?.incarnation, endpoints: [{ port: 3 }] }]);
   });
 
-  it('renews the lease of its copies for 72 hours after the last answer of the source', async () => {
+  it('renews the lease of its copies for 72 hours after the last response from the source', async () => {
     const [clock, end] = [new ManualClock(), new AbortController()];
     const { leaseId } = await client.grantLease({ ttlMs: 86_400_000 });
     const instance = { service: 'kept', endpoints: [{ port: 1 }], metadata: { 'rollcall-sync': 'dead' } };
@@ -162,7 +162,7 @@ describe('rollcall sync', () => {
     );
     const renewalsAfter = async (ms: number): Promise<number> => {
       clock.advance(ms);
-      // A look that has begun before may write once more.
+      // A poll that is already in flight may write once more.
       const written = put.mock.calls.length + 2;
       await expect
         .poll(() => (clock.advance(linkTimes.statusMs), put.mock.calls.length), patiently)
@@ -179,7 +179,7 @@ describe('rollcall sync', () => {
 });
 
 describe('rollcall import and export', () => {
-  it('say what they would do, do it once, and remove only with --prune', async () => {
+  it('support a dry run, copy once, and remove only with --prune', async () => {
     await addThere('Cart_API', 'a', 1);
     await addThere('Cart_API', 'b', 2);
     const args = ['import', `--from=consul=${url}`, '--service', 'cart*'];
@@ -207,7 +207,7 @@ describe('rollcall import and export', () => {
     expect(await calledThere('pay')).toEqual([]);
   });
 
-  it('refuse the own cluster, and name the option that is wrong', async () => {
+  it('reject the local cluster as the other registry, and name an invalid option', async () => {
     const errorOf = async (...args: readonly string[]): Promise<string> => (await rollcall(...args)).stderr;
     expect(await errorOf('import', '--from', `consul=${ownUrl}`)).toContain('is this cluster of Rollcall itself');
     expect(await errorOf('import')).toContain('--from is missing');
@@ -218,7 +218,7 @@ describe('rollcall import and export', () => {
     expect(await errorOf('import', '--from', `consul=${url}`, '--name', 'A')).toContain('--name is no name');
   });
 
-  it('print what can be called as a ServiceEntry, and nothing for an empty service', async () => {
+  it('print callable instances as a ServiceEntry, and nothing for an empty service', async () => {
     await addHere('mesh_api', 'a', 1, { version: 'on', region: 'eu', zone: 'a', weight: 90 });
     await addHere('mesh_api', 'b', 2, { status: 'draining' });
     const { stdout } = await rollcall('export', 'istio', 'mesh_api');

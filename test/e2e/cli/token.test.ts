@@ -35,13 +35,13 @@ describe('a command', () => {
     ['--token-file', ['--token-file', tokenFile], { ROLLCALL_TOKEN: 'of-the-text' }, 'of-the-file'],
     ['ROLLCALL_TOKEN_FILE', [], { ROLLCALL_TOKEN: 'of-the-text', ROLLCALL_TOKEN_FILE: tokenFile }, 'of-the-file'],
     ['ROLLCALL_TOKEN', [], { ROLLCALL_TOKEN: 'of-the-text', ROLLCALL_TOKEN_FILE: '' }, 'of-the-text'],
-  ])('sends the token of %s', async (_, args, environment, token) => {
+  ])('sends the token from %s', async (_, args, environment, token) => {
     const { stderr, stdout } = await run(['services', ...args], environment);
     expect(seen).toEqual([`Bearer ${token}`]);
     expect(stdout + stderr).not.toContain(token);
   });
 
-  it('names the variable that holds no token, and not its text', async () => {
+  it('names the variable with an invalid token, without printing its value', async () => {
     const command = await run(['services'], { ROLLCALL_TOKEN: 'of the text' });
     expect(await command.exitCode).toBe(2);
     expect(command.stderr).toContain('error: ROLLCALL_TOKEN: holds a space');
@@ -49,7 +49,7 @@ describe('a command', () => {
     expect(seen).toEqual([]);
   });
 
-  it('that `run` has started gets the same token', async () => {
+  it('started by `run` inherits the token', async () => {
     const notes = scratch.file('notes');
     const code = `require('node:fs').writeFileSync(${JSON.stringify(notes)}, process.env.ROLLCALL_TOKEN_FILE)`;
     const instance = ['web', '--endpoint', 'main=http://127.0.0.1:1'];

@@ -1,4 +1,4 @@
-// Broken calls: the error of the client library and `rollcall trace` each say what is wrong.
+// Failed calls: both the client library's error and `rollcall trace` explain the cause.
 import { execFile } from 'node:child_process';
 import dns from 'node:dns';
 import { once } from 'node:events';
@@ -97,7 +97,7 @@ it('name: both say that the host is not known', async () => {
   expect(await trace('named')).toMatchObject({ text: expect.stringMatching(/^name +\d+ ms +FAILED: its host name/m) });
 });
 
-it('shows each step of a call that works, and who was left out', async () => {
+it('shows each step of a successful call, and the excluded instances', async () => {
   await here.put('trusted', ports.tls, { zone: 'near' }, 'https');
   await Promise.all([here.put('trusted', ports.none, { zone: 'far' }), here.put('trusted', 1, { zone: 'near' })]);
   await here.client.drain('trusted', { selector: { id: 'i1' }, reason: 'new disk' });
@@ -113,7 +113,7 @@ it('shows each step of a call that works, and who was left out', async () => {
   ]);
 });
 
-it('finds what the instance refuses, and what takes too long', async () => {
+it('reports error responses and timeouts', async () => {
   await here.put('web', ports.plain);
   const [denied, large, late] = await Promise.all([
     trace('web', '--path', '/403'),
@@ -125,14 +125,14 @@ it('finds what the instance refuses, and what takes too long', async () => {
   expect(late).toEqual({ code: 7, text: expect.stringContaining('it does not answer in time') });
 });
 
-it('finds that there is nothing to call', async () => {
+it('reports that no instance is callable', async () => {
   await here.put('drained', 1);
   await here.client.drain('drained', { selector: { id: 'i1' }, reason: 'repair' });
   expect(await trace('drained')).toEqual({ code: 3, text: expect.stringMatching(/left-out +- +i1: drained .*repair/) });
   expect(await trace('unheard')).toEqual({ code: 3, text: expect.stringContaining('FAILED: member a') });
 });
 
-it('asks a service of gRPC for its health', async () => {
+it('sends a health check to a gRPC service', async () => {
   const chatty = await ChattyService.start();
   onTestFinished(() => chatty.kill());
   const all = { healthy: here.member.client, bare: chatty.port, mistaken: ports.plain };

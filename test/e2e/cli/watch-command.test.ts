@@ -34,7 +34,7 @@ async function register(service: string, id: string, tags: readonly string[] = [
   return header.revision;
 }
 
-/** A program that appends what it is given to a file, a line a run, then does `more`. */
+/** A program that appends its input to a file, one line per run, and then runs `more`. */
 function taking(name: string, more = '', before = ''): string[] {
   const file = JSON.stringify(scratch.file(name));
   const code = `const { appendFileSync, existsSync, readFileSync } = require('node:fs'); ${before}
@@ -49,7 +49,7 @@ interface Told {
 }
 
 function told(name: string): Told[] {
-  // What stands behind the last end of a line is still being written.
+  // Text after the last newline is still being written.
   const lines = scratch.read(name).split('\n').slice(0, -1);
   return lines.map((line) => jsonDocuments['rollcall.present.v1'].parse(JSON.parse(line)));
 }
@@ -57,7 +57,7 @@ function told(name: string): Told[] {
 const ids = ({ instances }: Told): string[] => instances.map(({ id }) => id);
 
 describe('rollcall watch -- CMD', () => {
-  it('runs it with what is there, at first and at changes, until it is stopped', async () => {
+  it('runs CMD with the current instances at the start and after each change, until stopped', async () => {
     await register('plain', 'a');
     const each = watch('plain', ...taking('plain'));
     await until(() => told('plain').length === 1, 'the first run', 50_000);
@@ -71,7 +71,7 @@ describe('rollcall watch -- CMD', () => {
     expect([await each.exitCode, each.stdout, each.stderr]).toEqual([0, '', '']);
   });
 
-  it('sums up what changes while it runs, and runs once at a time', async () => {
+  it('coalesces changes during a run, and never overlaps runs', async () => {
     const gate = JSON.stringify(scratch.file('gate'));
     const more = `const wait = () => existsSync(${gate}) || setTimeout(wait, 10); wait();`;
     watch('busy', ...taking('busy', more));
@@ -83,7 +83,7 @@ describe('rollcall watch -- CMD', () => {
     expect(told('busy').length).toBeLessThanOrEqual(3);
   });
 
-  it('runs it for what the filter matches alone', async () => {
+  it('runs CMD only for instances that match the filter', async () => {
     await register('tagged', 'a', ['blue']);
     await register('tagged', 'b');
     watch('tagged', '--tag', 'blue', ...taking('tagged'));
@@ -95,7 +95,7 @@ describe('rollcall watch -- CMD', () => {
     expect(told('tagged').map(ids)).toEqual([['a'], ['a', 'c'], ['c']]);
   });
 
-  it('tells of a failure and goes on', async () => {
+  it('reports a failure and continues', async () => {
     const each = watch('failing', ...taking('failing', 'process.exit(3)'));
     await each.says('exited with 3; waiting for the next change\n');
     await register('failing', 'a');
@@ -103,7 +103,7 @@ describe('rollcall watch -- CMD', () => {
     expect(each.running).toBe(true);
   });
 
-  it('ends as it does, with --exit-on-error or --once', async () => {
+  it('exits with the code of CMD, given --exit-on-error or --once', async () => {
     const failing = watch('once', '--exit-on-error', ...taking('exit', 'process.exit(3)'));
     const once = watch('once', '--once', ...taking('once', 'process.exit(4)'));
     const absent = watch('once', '--', 'there-is-no-such-program');
@@ -111,7 +111,7 @@ describe('rollcall watch -- CMD', () => {
     expect([told('exit').length, told('once').length]).toEqual([1, 1]);
   });
 
-  it('passes the signal on, waits for the grace, then kills it', async () => {
+  it('forwards the signal, and kills CMD after the grace period', async () => {
     const signals = JSON.stringify(scratch.file('signals'));
     const before = `process.on('SIGTERM', () => appendFileSync(${signals}, 'SIGTERM '));`;
     const each = watch('slow', '--grace', '300ms', ...taking('slow', 'setInterval(() => {}, 1e6);', before));
@@ -122,7 +122,7 @@ describe('rollcall watch -- CMD', () => {
     expect(scratch.read('signals')).toBe('SIGTERM ');
   });
 
-  it('refuses options that make no sense together', async () => {
+  it('rejects conflicting options', async () => {
     const wrong = [
       watch('x', '--since', '1', '--', 'true'),
       watch('x', '--exit-on-error'),

@@ -54,7 +54,7 @@ function reports() {
 }
 
 describe('rollcall resolve', () => {
-  it('prints host:port, one a line, and asks as its options say', async () => {
+  it('prints one host:port per line, and sends its options in the request', async () => {
     const a = await member(() => v1.ResolveResponse.encode({ header, known: true, endpoints: found }));
     const options = ['--endpoint', 'main', '--protocol', 'http', '--zone', 'z', '--limit', '2', '--caller', 'me'];
     const filters = ['--tag', 'blue', '--version', '^1'];
@@ -75,7 +75,7 @@ describe('rollcall resolve', () => {
     expect(stderr).toBe('all instances of web fail their checks; see `rollcall explain web`\n');
   });
 
-  it('names a version that no range finds', async () => {
+  it('points out a version that no range can match', async () => {
     const instances = [{ instance: { spec: { service: 'web', id: 'web-1', version: 'v1.1' } } }];
     await member((method) =>
       method === 'resolve'
@@ -109,7 +109,7 @@ describe('rollcall resolve', () => {
       reports(),
       /^error: no instance of web matches what you ask for\nnext: .+`rollcall discover web`\n$/,
     ],
-  ])('ends with 3 and the reason if the service %s', async (_, answer, instances, told) => {
+  ])('exits with 3 and the reason if the service %s', async (_, answer, instances, told) => {
     await member((method) =>
       method === 'resolve'
         ? v1.ResolveResponse.encode({ header, ...answer })
@@ -122,7 +122,7 @@ describe('rollcall resolve', () => {
 });
 
 describe('rollcall explain', () => {
-  it('says first how many can be called, then why the others cannot', async () => {
+  it('prints the callable count, then why the other instances are excluded', async () => {
     const later = { ...drainNow(), selector: { version: '2 beta' }, reason: '', expiresMs: 0 };
     const drains = [drainNow(), later];
     await member(() => v1.ExplainResponse.encode({ header, known: true, instances: reports(), drains }));
@@ -149,7 +149,7 @@ describe('rollcall explain', () => {
     );
   });
 
-  it('ends with 3 if the service or the instance is not there', async () => {
+  it('exits with 3 for an unknown service or instance', async () => {
     await member((_, request) =>
       v1.ExplainResponse.encode({ header, known: v1.ExplainRequest.decode(request).service === 'web' }),
     );
@@ -165,7 +165,7 @@ describe('rollcall explain', () => {
 describe('rollcall drain', () => {
   const watcher = { member: 'b', identity: 'token:shop', origin: '10.0.0.9:4711', acknowledgedRevision: 8 };
 
-  /** A member whose watchers are behind for so many questions. */
+  /** A member whose watchers lag for this many polls. */
   function draining(behind: number): Promise<Member> {
     let asked = 0;
     return member((method) => {
@@ -183,7 +183,7 @@ describe('rollcall drain', () => {
     [['--version', '1.4.0'], { version: '1.4.0' }, 'version 1.4.0 of web'],
     [['--zone', 'z'], { zone: 'z' }, 'zone z of web'],
     [['--all'], { all: true }, 'all of web'],
-  ])('%j drains that, with reason and expiry', async (option, selector, covered) => {
+  ])('drains the selection %j, with reason and expiry', async (option, selector, covered) => {
     const a = await draining(0);
     expect(await cli('drain', 'web', ...option, '--reason', 'new disk', '--for', '30d')).toEqual({
       exitCode: exitCodes.ok,
@@ -203,7 +203,7 @@ describe('rollcall drain', () => {
     expect(asked.map(({ request }) => v1.ListWatchersRequest.decode(request).behindRevision)).toEqual([9, 9, 9]);
   });
 
-  it('with --wait names those that have not in time, and exits with 7', async () => {
+  it('with --wait lists watchers that do not acknowledge in time, and exits with 7', async () => {
     await draining(Number.POSITIVE_INFINITY);
     const { exitCode, stderr } = await cli('drain', 'web', '--id', 'web-1', '--wait', '300ms');
     expect(exitCode).toBe(exitCodes.timeout);
@@ -213,7 +213,7 @@ describe('rollcall drain', () => {
     );
   });
 
-  it('with --wait names a member that does not say who watches', async () => {
+  it('with --wait names a member that does not report its watchers', async () => {
     await member((method) =>
       method === 'drain'
         ? v1.DrainResponse.encode({ header, instances: 1 })
@@ -223,7 +223,7 @@ describe('rollcall drain', () => {
     expect([exitCode, stderr]).toEqual([exitCodes.timeout, expect.stringContaining('member c, which does not answer')]);
   });
 
-  it('stops to wait at Ctrl-C', async () => {
+  it('stops waiting on Ctrl-C', async () => {
     const a = await draining(Number.POSITIVE_INFINITY);
     const run = startCli('drain', 'web', '--all', '--wait', '1h');
     await until(() => a.seen.some(({ method }) => method === 'listWatchers'), 'it waits');
@@ -248,7 +248,7 @@ describe('rollcall drain', () => {
     [['--id', 'a', '--all'], 'more than one choice'],
     [['--all', '--undo', '--for', '5m'], "'--for <duration>' cannot be used with option '--undo'"],
     [['--all', '--undo', '--wait', '5m'], "'--wait <duration>' cannot be used with option '--undo'"],
-  ])('refuses %j', async (options, told) => {
+  ])('rejects %j', async (options, told) => {
     const { exitCode, stderr } = await cli('drain', 'web', ...options);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(told)]);
   });

@@ -49,18 +49,18 @@ function found(...answers: readonly Answer[]): string[] {
 }
 
 describe('the health of a cluster', () => {
-  it('is well where all members answer and nothing is wrong', () => {
+  it('is `well` if all members respond without problems', () => {
     const health = healthOf(viewOf([leader(), follower('b'), follower('c', { appliedIndex: 4_500 })]), [], 0);
     const counts = { members: 3, answering: 3, services: 4, instances: 30 };
     expect(health).toEqual({ verdict: 'well', ...counts, problems: [] });
   });
 
-  it('says where a wrong address may come from', () => {
+  it('names the possible sources of a wrong address', () => {
     const { problems } = healthOf(viewOf([silent('x')]), [], 0);
     expect(problems.map(({ next }) => next)).toContainEqual(expect.stringContaining('--server or ROLLCALL_SERVER'));
   });
 
-  it('names the member that is silent, and how to replace it', () => {
+  it('reports an unresponsive member, and how to replace it', () => {
     const peers = [peer('a'), peer('b'), peer('c', { reachable: false })];
     const { verdict, answering, problems } = healthOf(viewOf([leader(peers), follower('b'), silent('c')]), [], 0);
     expect([verdict, answering]).toEqual(['impaired', 2]);
@@ -88,16 +88,16 @@ describe('the health of a cluster', () => {
     ['reads its data', { role: MEMBER_ROLE_STARTING, appliedIndex: 0 }, ['not-ready b']],
     ['runs another version', { version: '0.1.0' }, ['versions-differ null']],
     ['is of another cluster', { clusterId: 'c2' }, ['several-clusters null']],
-  ])('tells of a member that %s', (_what, status, expected) => {
+  ])('reports a member that %s', (_what, status, expected) => {
     expect(found(leader(), follower('b', status), follower('c'))).toEqual(expected);
   });
 
-  it('tells of a member that the leader does not hear, and none of one that answers elsewhere', () => {
+  it('reports a member that the leader cannot reach, but not one without a client address', () => {
     const peers = [peer('a'), peer('b', { reachable: false }), peer('c', { clientAddress: '' })];
     expect(found(leader(peers), follower('b'))).toEqual(['unheard b']);
   });
 
-  it('counts the voters that decide', () => {
+  it('reports an even number of voters', () => {
     const learner = peer('d', { kind: MEMBER_KIND_LEARNER });
     const two = [peer('a'), peer('b')];
     expect(found(leader(two), follower('b'))).toEqual(['even-voters null']);
@@ -109,7 +109,7 @@ describe('the health of a cluster', () => {
     expect(found(leader([peer('a')]))).toEqual([]);
   });
 
-  it('is down without a leader that hears a majority', () => {
+  it('is `down` without a leader that has a quorum', () => {
     const forming = answer('a', { clusterId: '', role: MEMBER_ROLE_FORMING, waitingFor: 'b, c' });
     expect(found(forming)).toEqual(['no-leader null', 'not-ready a']);
     const alone = [peer('a'), peer('b', { reachable: false }), peer('c', { reachable: false })];
@@ -149,17 +149,17 @@ describe('rollcall status', () => {
     return others[0]?.clientAddress ?? '';
   }
 
-  it('says first that the cluster is well, and ends with 0', async () => {
+  it('reports a healthy cluster on the first line, and exits with 0', async () => {
     const b = await FakeMember.start({
       unary: () => v1.StatusResponse.encode({ ...usual, memberId: 'b', role: MEMBER_ROLE_FOLLOWER }),
     });
     members.push(b);
     const { exitCode, stdout, stderr } = await cli('status', '--server', await startCluster(b.address, true));
     expect([exitCode, stderr]).toEqual([exitCodes.ok, '']);
-    expect(stdout).toBe('The cluster is well: a leads, all 3 members answer\n1 service, 30 instances\n');
+    expect(stdout).toBe('The cluster is healthy: a leads, all 3 members answer\n1 service, 30 instances\n');
   });
 
-  it('waits for a member that hangs for a second, and ends with 1', async () => {
+  it('times out on a hanging member after one second, and exits with 1', async () => {
     const net = new VirtualNetwork();
     onTestFinished(() => net.stop());
     const address = await startCluster(net.member({ unary: () => 'hang' }).address, false, net);
@@ -173,7 +173,7 @@ describe('rollcall status', () => {
     expect(stdout).toMatch(/\nmember b does not answer: .+\n {2}next: start it again; .+\n$/);
   });
 
-  it('prints the same for programs', async () => {
+  it('prints the status as JSON', async () => {
     const address = await startCluster(await deadAddress(), false);
     const { exitCode, stdout, stderr } = await cli('status', '--server', address, '--output', 'json');
     expect([exitCode, stderr]).toEqual([exitCodes.other, '']);
@@ -184,7 +184,7 @@ describe('rollcall status', () => {
     });
   });
 
-  it('tells a caller without a credential so, and not that the cluster is down', async () => {
+  it('reports missing credentials instead of an outage', async () => {
     const member = await FakeMember.start({ unary: () => ({ reason: 'UNAUTHENTICATED' }) });
     members.push(member);
     const { exitCode, stderr, stdout } = await cli('status', '--server', member.address);
@@ -192,14 +192,14 @@ describe('rollcall status', () => {
     expect(stderr).toContain('name your files with --ca');
   });
 
-  it('asks again before it says that a slow cluster is down', async () => {
+  it('retries before reporting a slow cluster as down', async () => {
     const status = { ...usual, memberId: 'a', role: MEMBER_ROLE_LEADER, members: [peer('a')] };
     const slow = await FakeMember.start({ unary: (_, __, n) => (n === 0 ? 'hang' : v1.StatusResponse.encode(status)) });
     members.push(slow);
     expect((await cli('status', '--server', slow.address)).stdout).toMatch(/^The cluster \w+.*: a leads/);
   });
 
-  it('is well if a variable still names the address of a member that was replaced', async () => {
+  it('is healthy if ROLLCALL_SERVER still lists a replaced member', async () => {
     const b = await FakeMember.start({
       unary: () => v1.StatusResponse.encode({ ...usual, memberId: 'b', role: MEMBER_ROLE_FOLLOWER }),
     });
@@ -207,12 +207,12 @@ describe('rollcall status', () => {
     const servers = [await startCluster(b.address, true), await deadAddress()];
     vi.stubEnv('ROLLCALL_SERVER', servers.join(','));
     const { exitCode, stderr, stdout } = await cli('status');
-    expect([exitCode, stdout]).toEqual([exitCodes.ok, expect.stringMatching(/^The cluster is well/)]);
+    expect([exitCode, stdout]).toEqual([exitCodes.ok, expect.stringMatching(/^The cluster is healthy/)]);
     expect(stderr).toContain(`ROLLCALL_SERVER names ${servers[1]}`);
     expect((await cli('status', '--server', servers.join(','))).exitCode).toBe(exitCodes.other);
   });
 
-  it('ends with 5 where no member answers', async () => {
+  it('exits with 5 if no member responds', async () => {
     const address = await deadAddress();
     const told = await cli('status', '--server', address);
     expect([told.exitCode, told.stderr]).toEqual([exitCodes.unavailable, '']);

@@ -24,7 +24,7 @@ async function member(status: () => Status): Promise<string> {
   return started.address;
 }
 
-/** Runs `cluster status`; the cells of each row by its first. */
+/** Runs `cluster status` and parses its table. */
 async function statusAt(address: string) {
   const { exitCode, stdout, stderr } = await cli('cluster', 'status', '--wide', '--server', address);
   const [header = [], ...rows] = stdout
@@ -36,7 +36,7 @@ async function statusAt(address: string) {
 }
 
 describe('cluster status', () => {
-  it('puts what every member knows into one table, at a glance', async () => {
+  it('shows the status of all members in one table', async () => {
     const dead = await deadAddress();
     const peers: Peer[] = [];
     const uptimeMs = 60_000;
@@ -94,7 +94,7 @@ describe('cluster status', () => {
     });
   });
 
-  it('takes no member for silent that answers at another address than the others know', async () => {
+  it('does not mark a member silent if it responds at an unadvertised address', async () => {
     const inside = await deadAddress();
     const address = await member(() => ({
       memberId: 'a',
@@ -106,7 +106,7 @@ describe('cluster status', () => {
     expect(stderr).toBe('');
   });
 
-  it('measures each member by its own cluster where the addresses are of two', async () => {
+  it('computes lag per cluster if the addresses belong to two clusters', async () => {
     const lead = async (id: string, committed: number, applied: number): Promise<string> => {
       const kind = MEMBER_KIND_VOTER;
       const follower: string = await member(() => ({ clusterId: id, memberId: 'b', appliedIndex: applied }));
@@ -132,14 +132,14 @@ describe('cluster status', () => {
     ['waits for others', MEMBER_ROLE_FORMING, 'start the members that it waits for'],
     ['reads its data', MEMBER_ROLE_STARTING, 'ask again when the starting members have read their data'],
     ['elects', MEMBER_ROLE_FOLLOWER, 'ask again in a moment; .+'],
-  ])('says what to do where nobody leads and a member %s', async (_what, role, hint) => {
+  ])('prints a hint if there is no leader and a member %s', async (_what, role, hint) => {
     const address = await member(() => ({ memberId: 'a', role }));
     const { exitCode, stderr } = await statusAt(address);
     expect(exitCode).toBe(exitCodes.unavailable);
     expect(stderr).toMatch(new RegExp(`error: no leader with a majority answers\\nnext: ${hint}\\n$`));
   });
 
-  it('counts voters alone for a majority', async () => {
+  it('counts only voters toward a majority', async () => {
     const other = { reachable: true, kind: MEMBER_KIND_LEARNER };
     let kind: number = MEMBER_KIND_VOTER;
     const address: string = await member(() => ({
@@ -159,7 +159,7 @@ describe('cluster status', () => {
     expect((await statusAt(address)).exitCode).toBe(exitCodes.ok);
   });
 
-  it('marks who leaves, and who serves nothing', async () => {
+  it('marks leaving and fenced members', async () => {
     const address: string = await member(() => ({
       memberId: 'b',
       role: MEMBER_ROLE_FOLLOWER,

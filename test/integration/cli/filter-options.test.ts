@@ -18,15 +18,15 @@ describe('filters', () => {
     expect(parseCondition(text)).toEqual(condition);
   });
 
-  it.each(['', '=v', 'a b', 'k in', 'k in a,,b', 'k in ,'])('refuses "%s" as one', (text) => {
+  it.each(['', '=v', 'a b', 'k in', 'k in a,,b', 'k in ,'])('rejects the condition "%s"', (text) => {
     expect(() => parseCondition(text)).toThrow(/is not a valid condition|has an empty value/);
   });
 
-  it('is none where nothing was given', () => {
+  it('are omitted if no option is given', () => {
     expect(filterOf({})).toEqual({});
   });
 
-  it('reaches the member as it was given', async () => {
+  it('are sent to the member unchanged', async () => {
     const member = await FakeMember.start({
       unary: () => v1.DiscoverResponse.encode({ header: { revision: 1, member: 'a' }, known: true }),
     });
@@ -78,7 +78,7 @@ describe('filters', () => {
     ['--status', 'gone', 'write one of starting, up'],
     ['--zone', 'a,,b', 'has an empty value'],
     ['--meta', 'a b', 'is not a valid condition'],
-  ])('refuses %s %s', async (option, value, told) => {
+  ])('rejects %s %s', async (option, value, told) => {
     const { exitCode, stderr } = await cli('discover', 'web', option, value);
     expect([exitCode, stderr]).toEqual([2, expect.stringContaining(told)]);
   });

@@ -45,8 +45,8 @@ const taken = (): Answer =>
     },
   });
 
-describe('a member that is to join', () => {
-  it('is asked for at a member that answers', async () => {
+describe('a join request', () => {
+  it('is sent to a member that responds', async () => {
     const { member, asker, troubles } = await setUp(taken);
     expect(await asker.ask('d:7401')).toMatchObject({
       clusterId: 'c1',
@@ -58,14 +58,14 @@ describe('a member that is to join', () => {
     expect([peerAddress, learnerOnly, force]).toEqual(['d:7401', false, false]);
   });
 
-  it('says so where it stays a learner', async () => {
+  it('can ask to stay a learner', async () => {
     const { member, asker } = await setUp(taken, { learner: true });
     await asker.ask('d:7401');
     expect(v1.AddMemberRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0)).learnerOnly).toBe(true);
   });
 
-  it('is asked for until it is taken in, and what is in the way is told once', async () => {
-    // Each call ends with its first refusal. The deadline could cut a further attempt short, which is another trouble.
+  it('is retried until accepted, and each cause of delay is reported once', async () => {
+    // End each call at its first rejection. A retry could hit the deadline, which would be a different error.
     const retryAfterMs = 2_000;
     let answer: Answer = { reason: 'CHANGE_UNDER_WAY', retryAfterMs };
     const { asker, troubles, member } = await setUp(() => answer, { callTimeoutMs: retryAfterMs });
@@ -75,7 +75,7 @@ describe('a member that is to join', () => {
     await until(() => member.seen.length > before + 1, 'it goes on');
     answer = { reason: 'NO_LEADER', retryAfterMs };
     await until(() => troubles.length > 1, 'it is something else now');
-    // The leader cannot reach who has just begun to listen.
+    // The leader cannot yet reach a member that has just started listening.
     answer = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'unreachable' } };
     await until(() => troubles.length > 2, 'it is yet another thing');
     answer = taken();
@@ -87,7 +87,7 @@ describe('a member that is to join', () => {
     ]);
   });
 
-  it('says once that an address leads to a port for HTTP', async () => {
+  it('reports once that an address is an HTTP port', async () => {
     let connections = 0;
     const http = createServer().on('connection', () => (connections += 1));
     http.listen(0, '127.0.0.1');
@@ -111,7 +111,7 @@ describe('a member that is to join', () => {
     ]);
   });
 
-  it('is refused for good with the reason of the cluster', async () => {
+  it('fails with the reason of a permanent rejection', async () => {
     const facts = { problem: 'removed-before' };
     const { asker } = await setUp(() => ({ reason: 'MEMBERSHIP_REFUSED', facts }));
     const error: unknown = await asker.ask('d:7401').catch((thrown: unknown) => thrown);
@@ -119,12 +119,12 @@ describe('a member that is to join', () => {
     expect(error).toMatchObject({ reason: 'MEMBERSHIP_REFUSED', facts, message: 'refused: MEMBERSHIP_REFUSED' });
   });
 
-  it('is told that what answers is no member', async () => {
+  it('fails with a hint if the server is not a member', async () => {
     const { asker } = await setUp(() => ({ reason: 'UNKNOWN_METHOD' }), { callTimeoutMs: 2_000 });
     await expect(asker.ask('d:7401')).rejects.toThrow(/; name the client addresses of members/);
   });
 
-  it('is asked for no longer once nobody waits', async () => {
+  it('is not retried after close', async () => {
     const { asker, troubles } = await setUp(() => ({ reason: 'NO_LEADER', retryAfterMs: 60_000 }));
     const asked = asker.ask('d:7401').catch((thrown: unknown) => thrown);
     await until(() => troubles.length > 0, 'it waits');
@@ -135,7 +135,7 @@ describe('a member that is to join', () => {
 
 describe('serve --join', () => {
   it.each([[['--join', 'nowhere']], [['--join', '127.0.0.1:7410', '--join', '']], [['--learner']]])(
-    'is refused with %j, and says what to try',
+    'rejects %j with a hint',
     async (args) => {
       const config = 'cluster-configs/single.yaml';
       const { exitCode, stdout, stderr } = await cli('serve', '--config', config, ...args);

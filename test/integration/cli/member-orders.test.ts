@@ -32,7 +32,7 @@ const cluster = (...args: readonly string[]) => cli('cluster', ...args);
 const lines = (text: string): string[] => text.trimEnd().split('\n');
 
 describe('cluster members', () => {
-  it('lists who belongs to it', async () => {
+  it('lists the members', async () => {
     const learner = recordedMember('d', { kind: 'learner', autoPromote: true });
     const leaving = recordedMember('c', { kind: 'outgoing' });
     const members = [recordedMember('a'), recordedMember('b'), leaving, learner, recordedMember('e')];
@@ -56,7 +56,7 @@ describe('cluster members', () => {
     ]);
   });
 
-  it('prints it for programs, with whole ids', async () => {
+  it('prints JSON with full ids', async () => {
     const { stdout, stderr } = await cluster('members', '--output', 'json');
     expect(JSON.parse(stdout)).toEqual({
       schema: 'rollcall.cluster-members.v1',
@@ -75,7 +75,7 @@ describe('cluster members', () => {
     expect(stderr).toBe('');
   });
 
-  it('says that the member does not know yet, and what to do where nobody listens', async () => {
+  it('reports a member that is starting, and prints a hint if none is listening', async () => {
     admin.unreadable = new RollcallError('NOT_SERVING', 'the member is starting', { retryAfterMs: 10 });
     const starting = await cluster('members', '--timeout', '1s');
     expect([starting.exitCode, starting.stdout]).toEqual([exitCodes.unavailable, '']);
@@ -86,7 +86,7 @@ describe('cluster members', () => {
 });
 
 describe('cluster add, promote, remove', () => {
-  it('brings in a member as a learner that becomes a voter, and warns of an even number', async () => {
+  it('adds an auto-promoted learner, and warns of an even number of voters', async () => {
     admin.waiting.set('127.0.0.1:7441', 'd');
     const { exitCode, stdout, stderr } = await cluster('add', '127.0.0.1:7441');
     expect(exitCode).toBe(exitCodes.ok);
@@ -101,7 +101,7 @@ describe('cluster add, promote, remove', () => {
     ]);
   });
 
-  it('hands on why, with its author and from where', async () => {
+  it('forwards the reason, actor and origin', async () => {
     const reason = 'its disk fails';
     admin.waiting.set('127.0.0.1:7441', 'd');
     await cluster('add', '127.0.0.1:7441', '--learner', '--reason', reason);
@@ -111,7 +111,7 @@ describe('cluster add, promote, remove', () => {
     expect(admin.causes).toEqual(Array.from({ length: 3 }, () => ({ actor: 'anonymous', origin, reason })));
   });
 
-  it('brings in a learner that stays one, without a warning', async () => {
+  it('adds a permanent learner without a warning', async () => {
     admin.waiting.set('[::1]:7441', 'd');
     const { stdout, stderr } = await cluster('add', '[::1]:7441', '--learner');
     expect([lines(stdout)[0], stderr]).toEqual(['added d ([::1]:7441) as a learner', '']);
@@ -121,16 +121,16 @@ describe('cluster add, promote, remove', () => {
     expect(promoted.stderr).toMatch(/^warning: 4 voters, an even number/);
   });
 
-  it('says so where it belongs to the cluster already', async () => {
+  it('reports that a member already belongs to the cluster', async () => {
     admin.current = { ...admin.current, members: [recordedMember('a'), recordedMember('b', { peerAddress: 'b:1' })] };
-    // Who waits there is found to be a voter: nothing changes.
+    // The member at that address is already a voter, so nothing changes.
     admin.changeMembership = async () => admin.current;
     expect(lines((await cluster('add', 'b:1')).stdout)[0]).toBe('b (b:1) is already a voter');
     const moved = await cluster('add', 'b:2');
     expect(lines(moved.stdout)[0]).toBe('the member at b:2 already belongs to the cluster');
   });
 
-  it('takes a member out, and says what that means', async () => {
+  it('removes a member, and explains the consequences', async () => {
     const { exitCode, stdout, stderr } = await cluster('remove', 'c');
     expect([exitCode, lines(stdout)[0]]).toEqual([exitCodes.ok, 'removed c: its id can never be used again']);
     expect(lines(stderr)).toEqual([
@@ -153,7 +153,7 @@ describe('cluster add, promote, remove', () => {
     ['replace', 'c'],
     ['replace', 'c', 'c'],
     ['transfer', 'x'.repeat(129)],
-  ])('refuses %s %s as wrong usage, and says what to try', async (...args: readonly string[]) => {
+  ])('rejects %s %s as a usage error, with a hint', async (...args: readonly string[]) => {
     const { exitCode, stdout, stderr } = await cluster(...args);
     expect([exitCode, stdout, admin.orders.length + admin.transfers.length]).toEqual([exitCodes.usage, '', 0]);
     expect(stderr).toMatch(/^error: .+\nnext: .{10}.*\n$/);
@@ -168,7 +168,7 @@ describe('cluster add, promote, remove', () => {
     ['not-learner', exitCodes.conflict, '`rollcall cluster add PEER-ADDRESS --learner`'],
     ['unreachable', exitCodes.unavailable, 'start the member there'],
     ['something newer', exitCodes.conflict, '`rollcall cluster members`'],
-  ])('says what to try where the problem is %s', async (problem, exitCode, hint) => {
+  ])('prints a hint for the problem %s', async (problem, exitCode, hint) => {
     admin.refusals.push(refused(problem, 'd cannot be promoted'));
     const { exitCode: ended, stderr } = await cluster('promote', 'd');
     expect([ended, lines(stderr)]).toEqual([
@@ -183,7 +183,7 @@ describe('cluster add, promote, remove', () => {
     ['CHANGE_UNDER_WAY', exitCodes.unavailable, '`rollcall cluster members`'],
     ['NO_LEADER', exitCodes.unavailable, '`rollcall cluster status`'],
     ['OUTCOME_UNKNOWN', exitCodes.unavailable, 'check whether it was done: `rollcall cluster members`'],
-  ])('ends as %s says', async (reason, exitCode, hint) => {
+  ])('maps %s to an exit code and a hint', async (reason, exitCode, hint) => {
     const retry = reason === 'QUORUM_AT_RISK' ? {} : { retryAfterMs: 60_000 };
     admin.refusals.push(new RollcallError(reason, 'not so', retry));
     const { exitCode: ended, stderr } = await cluster('remove', 'c', '--timeout', '30s');
@@ -193,7 +193,7 @@ describe('cluster add, promote, remove', () => {
 });
 
 describe('--force', () => {
-  /** Runs a command where somebody answers. */
+  /** Runs a command, and answers its prompt. */
   async function answering(answer: string, ...args: readonly string[]) {
     const questions: string[] = [];
     const stderr = new Captured();
@@ -205,20 +205,20 @@ describe('--force', () => {
     return { exitCode, stderr: stderr.text, questions };
   }
 
-  it('says what it risks, and goes on where the answer is yes', async () => {
+  it('explains the risk, and continues if confirmed', async () => {
     const { exitCode, stderr, questions } = await answering('yes', 'remove', 'c', '--force');
     expect([exitCode, questions]).toEqual([exitCodes.ok, ['continue? [y/N] ']]);
     expect(stderr).toMatch(/^warning: --force removes it although too few .* nothing can be written until a majority/);
     expect(admin.orders).toEqual([{ order: { kind: 'remove', memberId: 'c' }, force: true }]);
   });
 
-  it.each(['', 'n', 'no', 'yesterday', 'ja'])('does nothing where the answer is "%s"', async (answer) => {
+  it.each(['', 'n', 'no', 'yesterday', 'ja'])('does nothing if the answer is "%s"', async (answer) => {
     const { exitCode, stderr } = await answering(answer, 'promote', 'c', '--force');
     expect([exitCode, admin.orders]).toEqual([exitCodes.other, []]);
     expect(stderr).toMatch(/\nerror: nothing was changed: the answer was not yes\nnext: .*--yes does not ask\n$/);
   });
 
-  it('does not ask with --yes, nor where nobody is there, nor without it', async () => {
+  it('does not prompt with --yes, without a terminal, or without --force', async () => {
     expect((await answering('n', 'remove', 'c', '--force', '--yes')).questions).toEqual([]);
     expect((await answering('n', 'remove', 'b')).questions).toEqual([]);
     const { exitCode, stderr } = await cluster('promote', 'a', '--force', '--output', 'json');
@@ -228,7 +228,7 @@ describe('--force', () => {
 });
 
 describe('cluster transfer', () => {
-  it('says who leads then', async () => {
+  it('prints the new leader', async () => {
     const named = await cluster('transfer', 'b');
     expect([named.exitCode, named.stdout, named.stderr]).toEqual([exitCodes.ok, 'b leads\n', '']);
     const any = await cluster('transfer', '--output', 'json');
@@ -236,7 +236,7 @@ describe('cluster transfer', () => {
     expect(admin.transfers).toEqual(['b', '']);
   });
 
-  it('is tried once, and says that the old leader goes on', async () => {
+  it('is not retried, and reports that the old leader remains', async () => {
     admin.refusals.push(new RollcallError('TRANSFER_FAILED', 'b did not take over; a goes on', { retryAfterMs: 1 }));
     const { exitCode, stderr } = await cluster('transfer', 'b');
     expect([exitCode, admin.transfers.length]).toEqual([exitCodes.unavailable, 1]);
@@ -260,7 +260,7 @@ describe('cluster replace', () => {
     admin.current = { ...admin.current, members: [...admin.current.members, learner] };
   });
 
-  it('puts the new member in at once where it has caught up', async () => {
+  it('replaces immediately if the new member has caught up', async () => {
     const { exitCode, stdout, stderr } = await cluster('replace', 'c', 'd');
     expect([exitCode, lines(stdout)[0]]).toEqual([exitCodes.ok, 'd has taken the place of c']);
     expect(
@@ -271,7 +271,7 @@ describe('cluster replace', () => {
     expect(stderr).toBe('removed ids, which can never be used again: c\n');
   });
 
-  it('waits, and says how far the new member is', async () => {
+  it('waits for the new member, and prints its progress', async () => {
     behind(0, 'snapshot');
     admin.refusals.push(refused('not-caught-up'), refused('not-caught-up'), refused('not-caught-up'));
     const run = startCli('cluster', 'replace', 'c', 'd');
@@ -300,7 +300,7 @@ describe('cluster replace', () => {
     expect(run.stderr()).toContain('error: interrupted before d had caught up; c was not replaced\n');
   });
 
-  it('does not wait for what will never come', async () => {
+  it('does not retry a permanent rejection', async () => {
     admin.refusals.push(refused('is-voter', 'd is a voter'));
     const { exitCode, stderr } = await cluster('replace', 'c', 'd');
     expect([exitCode, stderr]).toEqual([

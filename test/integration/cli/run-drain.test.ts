@@ -29,7 +29,7 @@ const plan: RunPlan = {
   quiet: true,
 };
 
-/** Runs a command until Ctrl-C, with a registry that answers the question for watchers like this. */
+/** Runs a command until Ctrl-C, against a registry with this `listWatchers` stub. */
 async function stopped(listWatchers: () => Promise<Partial<WatchersListed>>) {
   const steps: string[] = [];
   const session = {
@@ -79,7 +79,7 @@ it.each<readonly [string, () => Promise<Partial<WatchersListed>>]>([
     () => Promise.reject(new ClientError('UNIMPLEMENTED', 'UNRECOGNISED', '')),
   ],
 ])('rollcall run stops a command soon %s', async (_, listWatchers) => {
-  // The limit is a minute, for which no test waits.
+  // The drain timeout is one minute, so waiting for it would fail the test.
   expect(await stopped(listWatchers)).toEqual({
     exitCode: 5,
     steps: drained,

@@ -31,8 +31,8 @@ function sample(atMs: number, ...answers: readonly Answer[]) {
 const leader = { memberId: 'a', directoryId: 'd1', boot: 1, role: MEMBER_ROLE_LEADER, term: 3 };
 const follower = { memberId: 'b', directoryId: 'd2', boot: 1, role: MEMBER_ROLE_FOLLOWER, term: 3 };
 
-describe('the figures of top', () => {
-  it('are rates over the time between, and sums over all members', () => {
+describe('top statistics', () => {
+  it('are rates between samples, and sums over all members', () => {
     const before = sample(
       1_000,
       answer({ ...leader, revision: 100, appliedIndex: 50, watches: 1 }),
@@ -58,7 +58,7 @@ describe('the figures of top', () => {
     expect(rows).toEqual(['a leader 200 10 3 2  0 B 2s', 'b follower 1.5 417 4 5  0 B 1m1s']);
   });
 
-  it('are none for who was started anew, came in between, or is silent', () => {
+  it('have no rate for a restarted, new or unresponsive member', () => {
     const before = sample(0, answer({ ...leader, appliedIndex: 9 }), answer({ ...follower, appliedIndex: 9 }));
     const restarted = answer({ ...follower, boot: 2, appliedIndex: 20 });
     const members = [{ memberId: 'c', clientAddress: 'c:1' }];
@@ -71,7 +71,7 @@ describe('the figures of top', () => {
       ['b', 'follower', ''],
       ['c', 'silent', ''],
     ]);
-    // At once, and of a registry that was set back or is another one.
+    // There is no rate for a zero interval, a lower revision, or a different cluster.
     expect(topFigures(now, now).writesPerSecond).toBeUndefined();
     const back = sample(2_000, answer({ ...leader, revision: 5 }));
     expect(topFigures(sample(1_000, answer({ ...leader, revision: 6 })), back).writesPerSecond).toBeUndefined();
@@ -91,7 +91,7 @@ describe('the first line of top', () => {
     return topLines(topFigures(first, sample(1_000, ...answers)))[0];
   }
 
-  it('counts members, and apart from them the addresses at which nobody need be', () => {
+  it('counts members separately from unidentified addresses', () => {
     const leads = answer({ ...leader, members: members.slice(0, 1) });
     expect(lineOf(leads)).toBe('leader a in term 3; 1 of 1 members answer');
     expect(lineOf(leads, silentAt('x:1'))).toBe('leader a in term 3; 1 of 1 members answer, 1 other address does not');
@@ -100,7 +100,7 @@ describe('the first line of top', () => {
     );
   });
 
-  it('says that the addresses are of two clusters', () => {
+  it('reports that the addresses belong to two clusters', () => {
     const leads = answer({ ...leader, members: members.slice(0, 1) });
     expect(lineOf(leads, answer({ ...follower, clusterId: 'c2' }))).toBe(
       'leader a in term 3; 2 of 2 members answer; the members belong to 2 clusters',
@@ -153,7 +153,7 @@ describe('top', () => {
     return { exitCode, stdout, press, keys, interrupt: () => controller.abort() };
   }
 
-  it('prints once where nobody looks on, with rates', async () => {
+  it('prints once, with rates, if the output is not a terminal', async () => {
     vi.spyOn(performance, 'now').mockImplementation(() => 100 * answers);
     const { exitCode, stdout } = await cli('top', '--interval', '100ms');
     expect([exitCode, answers]).toEqual([exitCodes.ok, 2]);
@@ -169,12 +169,12 @@ describe('top', () => {
     ]);
   });
 
-  it('ends with 5 where nobody leads or answers', async () => {
+  it('exits with 5 if no leader responds', async () => {
     const { exitCode, stderr } = await cli('top', '--interval', '10ms', '--server', await deadAddress());
     expect([exitCode, stderr]).toEqual([exitCodes.unavailable, expect.stringContaining('no member answers at')]);
   });
 
-  it.each(['q', 'Q', '\u0003'])('draws anew until %j, and leaves the terminal as it was', async (key) => {
+  it.each(['q', 'Q', '\u0003'])('redraws until %j is pressed, and restores the terminal', async (key) => {
     const run = onScreen(200, 50);
     await until(() => answers > 3, 'it is drawn several times');
     run.press('x');
@@ -190,7 +190,7 @@ describe('top', () => {
     expect(frames[1]).toContain('press q to quit');
   });
 
-  it('ends at SIGTERM, also while a member hangs', async () => {
+  it('exits on SIGTERM, even while a member hangs', async () => {
     const timeout = holdTimers(clientLimits.attemptTimeoutMs);
     const hanging = await FakeMember.start({ unary: () => 'hang' });
     try {
@@ -204,7 +204,7 @@ describe('top', () => {
     }
   });
 
-  it('draws no more than fits', async () => {
+  it('clips its output to the screen', async () => {
     const run = onScreen(10, 4);
     await until(() => answers > 2, 'it is drawn');
     run.press('q');
@@ -214,7 +214,7 @@ describe('top', () => {
     expect(lines.map((line) => line.replace('\u001b[K', ''))).toEqual(['leader a i', 'writes/s -', 'sessions 0']);
   });
 
-  it('prints once for programs, on a terminal too', async () => {
+  it('prints JSON once, even on a terminal', async () => {
     const run = onScreen(80, 24, '--output', 'json');
     expect(await run.exitCode).toBe(exitCodes.ok);
     expect(JSON.parse(run.stdout.text)).toMatchObject({ schema: 'rollcall.top.v1', leader: 'a', instances: 42 });

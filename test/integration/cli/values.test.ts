@@ -10,7 +10,7 @@ import {
   parseServers,
 } from '../../../src/cli/values.ts';
 
-describe('values of options', () => {
+describe('option parsing', () => {
   it.each([
     ['500ms', 500],
     ['10s', 10_000],
@@ -22,11 +22,14 @@ describe('values of options', () => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(['', '10', 's', '10 s', '-1s', '1w', '10s!', '0s', '1e3s', '999999999h'])('refuses "%s" as one', (text) => {
-    expect(() => parseDuration(text)).toThrow(/is not a valid duration; write e.g. 500ms/);
-  });
+  it.each(['', '10', 's', '10 s', '-1s', '1w', '10s!', '0s', '1e3s', '999999999h'])(
+    'rejects the duration "%s"',
+    (text) => {
+      expect(() => parseDuration(text)).toThrow(/is not a valid duration; write e.g. 500ms/);
+    },
+  );
 
-  it('reads each duration that it writes, to a tenth of a second', () => {
+  it('round-trips durations to a tenth of a second', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 86_400_000 }), (ms) => {
         const grain = ms < 1_000 ? 1 : 100;
@@ -39,12 +42,12 @@ describe('values of options', () => {
     ['main=grpc://10.0.0.7:8080', { name: 'main', protocol: 'grpc', address: '10.0.0.7', port: 8080 }],
     ['web=http://[::1]:80', { name: 'web', protocol: 'http', address: '::1', port: 80 }],
     ['a.b=h2c://db.local:65535', { name: 'a.b', protocol: 'h2c', address: 'db.local', port: 65_535 }],
-  ])('reads the endpoint %s and writes it so', (text, endpoint) => {
+  ])('round-trips the endpoint %s', (text, endpoint) => {
     expect(parseEndpoint(text)).toEqual(endpoint);
     expect(formatEndpoint(endpoint)).toBe(text);
   });
 
-  it('writes an endpoint without a port as its address alone', () => {
+  it('omits a missing port when formatting an endpoint', () => {
     const endpoint = { name: 'main', protocol: 'tcp', address: '::1', port: 0 };
     expect(formatEndpoint(endpoint)).toBe('main=tcp://[::1]');
   });
@@ -85,13 +88,13 @@ describe('values of options', () => {
       '0.0.0.0:1',
       'it has no name, and it has no protocol, and nobody can connect to 0.0.0.0; write main=http://127.0.0.1:1',
     ],
-  ])('refuses "%s" as one: %s', (text, mistake) => {
+  ])('rejects the endpoint "%s": %s', (text, mistake) => {
     expect(() => parseEndpoint(text)).toThrow(`"${text}" is not a valid endpoint: ${mistake}.`);
     const [, corrected] = / write (\S+=\S+)$/.exec(mistake) ?? [];
     if (corrected !== undefined) expect(formatEndpoint(parseEndpoint(corrected))).toBe(corrected);
   });
 
-  it('reads pairs, servers and whole numbers', () => {
+  it('parses pairs, servers and integers', () => {
     expect(parsePair('k=v=w')).toEqual(['k', 'v=w']);
     expect(parsePair('k=')).toEqual(['k', '']);
     expect(() => parsePair('=v')).toThrow(/key=value/);

@@ -8,7 +8,7 @@ import { ClientError } from '../../../src/client/client-error.ts';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-it('the wait for watchers ends after its time limit, even if no member answers and memory is freed', async () => {
+it('waiting for watchers times out, even if no member responds and garbage is collected', async () => {
   const client = {
     listWatchers: async () => {
       collectGarbage();

@@ -7,7 +7,7 @@ import { cli } from '../../kit/support/cli/run-cli.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 
-it('a command that cannot write its directory says which one, and what to do', async () => {
+it('a command names an unwritable directory, with a hint', async () => {
   // Nothing can be made below a file, not even by root.
   const file = fileURLToPath(import.meta.url);
   vi.stubEnv('TMPDIR', file);
@@ -20,16 +20,16 @@ it.each([
   ['EACCES', 'mkdir', 'permission denied'],
   ['EROFS', 'open', 'the disk is read-only'],
   ['ENOENT', 'mkdir', 'the directory cannot be made'],
-])('%s of %s is a mistake that the user can correct', (code, syscall, why) => {
+])('%s from %s is a user error', (code, syscall, why) => {
   const error = Object.assign(new Error(code), { code, syscall, path: '/srv/x' });
   expect(fileErrorOf(error)?.message).toBe(`/srv/x cannot be used: ${why}`);
 });
 
-it('the port of members among each other is corrected by --server', () => {
+it('connecting to a peer port gives a hint to correct --server', () => {
   const error = new ClientError('UNIMPLEMENTED', 'UNRECOGNISED', 'clients connect to 127.0.0.1:7400');
   expect(cliErrorOf(error).hint).toBe('correct --server or ROLLCALL_SERVER');
 });
 
-it('a missing file of the program itself is a fault of the program', () => {
+it('a missing internal file is not a user error', () => {
   expect(fileErrorOf(Object.assign(new Error(), { code: 'ENOENT', syscall: 'open', path: '/srv/x' }))).toBeUndefined();
 });

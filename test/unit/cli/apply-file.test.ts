@@ -17,7 +17,7 @@ function problemsOf(text: string): string[] {
   return [];
 }
 
-describe('files of instances', () => {
+describe('instance files', () => {
   it('reads one instance, many documents, lists, and JSON', () => {
     const item = `- ${one.trim().replaceAll('\n', '\n  ')}\n  namespace: other\n`;
     const list = `---\n# nothing but a comment\n---\ninstances:\n${item}`;
@@ -40,7 +40,7 @@ describe('files of instances', () => {
     });
   });
 
-  it('reads objects of JSON that follow each other, as jq and --output json print them', () => {
+  it('reads concatenated JSON objects, as jq and --output json print them', () => {
     const objects = ['a', 'b', 'c'].map((id) => ({ service: 's', id, endpoints: ['m=p://h:1'] }));
     const lines = objects.map((each) => JSON.stringify(each)).join('\n');
     const pretty = objects.map((each) => JSON.stringify(each, null, 2)).join('\n\n');
@@ -55,12 +55,12 @@ describe('files of instances', () => {
     expect(read(JSON.stringify(objects)).map(([id]) => id)).toEqual(['a', 'b', 'c']);
   });
 
-  it('takes a service with "_"', () => {
+  it('accepts "_" in a service name', () => {
     const declared = parseDeclared(one.replace('service: db', 'service: billing_db'), 'f', 'default');
     expect(declared.map(({ instance }) => instance.service)).toEqual(['billing_db']);
   });
 
-  it('reads what `discover --output json` prints, without what members say of an instance', () => {
+  it('reads the output of `discover --output json`, ignoring server-assigned fields', () => {
     const endpoints = [{ name: 'm', protocol: 'p', address: 'h', port: 1 }];
     const instance = { namespace: 'n', service: 's', id: 'a', endpoints, version: '', weight: 5, status: 'up' };
     const found = { ...instance, callable: true, incarnation: 3, leaseId: 0 };
@@ -113,11 +113,11 @@ describe('files of instances', () => {
     [`${one}check: { kind: http, headers: [{ nam: a }] }`, /headers\[0\]\.nam: is not a field of a header; write name/],
     [`${one}check: { kind: tcp, paht: / }`, /^f\.yaml:4: check\.paht: is not a field of a check; did you mean path\?$/],
     [`${one}check: 7`, /^f\.yaml:4: check: write e\.g\. http:\/healthz, or/],
-  ])('refuses %j with file, line and field', (text, problem) => {
+  ])('rejects %j with file, line and field', (text, problem) => {
     expect(problemsOf(text).filter((line) => problem.test(line))).toHaveLength(1);
   });
 
-  it('reads a check as a text, and with its parts as keys', () => {
+  it('reads a check as a string or a mapping', () => {
     const headers = [{ name: 'X-Token', value: 'abc' }];
     const parts = { kind: 'http', path: '/healthz', intervalMs: 5_000, port: 81, method: 'HEAD', headers };
     const texts = ['check: admin=http:/healthz', `check: ${JSON.stringify(parts)}`, ''];
@@ -132,7 +132,7 @@ describe('files of instances', () => {
     expect(several?.instance.moreChecks).toEqual([{ kind: 'host' }, { kind: 'tcp', endpoint: 'admin' }]);
   });
 
-  it('takes the example of the help', async () => {
+  it('accepts the example in the help', async () => {
     const { stdout } = await cli('apply', '--help');
     const [example = ''] = /^ {2}instances:\n(?: {4,}.+\n)+/m.exec(stdout) ?? [];
     const declared = parseDeclared(example, 'help', 'default').map(({ instance }) => instance);
@@ -142,7 +142,7 @@ describe('files of instances', () => {
     ]);
   });
 
-  it('names all that is wrong, up to a bound', async () => {
+  it('lists all errors, up to a limit', async () => {
     const wrong = Array.from(
       { length: applyBounds.problemsShown + 5 },
       () => '- { service: a, id: a/b, endpoints: [x=y://h:1] }',
@@ -153,7 +153,7 @@ describe('files of instances', () => {
     expect(problems[applyBounds.problemsShown]).toBe('and 5 more');
   });
 
-  it('sends at most 1,000 at once, and less where they are large', () => {
+  it('limits batches to 1,000 instances, or fewer if they are large', () => {
     const declared = (count: number, tag: string) =>
       Array.from({ length: count }, (_, i) => ({
         instance: { namespace: 'default', service: 'a', id: `${i}`, endpoints: [], tags: [tag] },
@@ -175,7 +175,7 @@ describe('files of instances', () => {
     expect(large.length).toBe(3);
   });
 
-  it('refuses more instances than it takes at once', () => {
+  it('rejects more instances than the limit', () => {
     const declared = Array.from({ length: applyBounds.instancesMax + 1 }, (_, i) => ({
       instance: { namespace: 'n', service: 's', id: `${i}`, endpoints: [] },
       file: 'f',

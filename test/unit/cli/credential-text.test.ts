@@ -6,11 +6,11 @@ import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 
 describe('a credential', () => {
-  it('is valid until a minute, not only a day', () => {
+  it('shows its expiry to the minute', () => {
     expect(momentOf(Date.UTC(2027, 2, 21, 14, 5, 30))).toBe('2027-03-21 14:05 UTC');
   });
 
-  it('that has expired must be replaced; naming files again does not help', () => {
+  it('gets a hint to replace it if it has expired', () => {
     const hintOf = (message: string): string | undefined =>
       cliErrorOf(new ClientError('UNAUTHENTICATED', 'UNAUTHENTICATED', message)).hint;
     expect(hintOf('the token has expired')).toContain('get a new token');
@@ -26,7 +26,7 @@ describe('a change of a key that the user may not read', () => {
     return keepingPut({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
   };
 
-  it('asks whether it is secret only if the user may write it', async () => {
+  it('asks for --secret or --no-secret only if the user has write permission', async () => {
     await expect(put(true)).rejects.toThrow('is secret: you have no permission to read it');
     await expect(put(false)).rejects.toThrow('token:ci has no right to configure default/web/x');
   });

@@ -12,18 +12,18 @@ it.each([
   ['grpc', { kind: 'grpc' }],
   ['grpcs:shop.Cart', { kind: 'grpc', grpcService: 'shop.Cart', tls: true }],
   ['admin=http:/a=b', { kind: 'http', path: '/a=b', endpoint: 'admin' }],
-])('--health %s is a check by the members', (text, check) => {
+])('parses --health %s', (text, check) => {
   expect(parseHealth(text)).toEqual(check);
 });
 
 it.each(['', 'icmp', 'tcp:80', 'http:healthz', 'http:', 'grpc:', 'http://10.0.0.1/', 'grpc://h:1', 'a=', 'A=tcp'])(
-  '--health %j is refused with an example',
+  '--health %j is rejected with an example',
   (text) => {
     expect(() => parseHealth(text)).toThrow(/is not a health check; write e\.g\. tcp, http:\/healthz or grpc\./);
   },
 );
 
-it('register and run register the check with its times', async () => {
+it('register and run include the check with its interval and timeout', async () => {
   const register = ['register', 'web', '--id', 'a', '--endpoint', 'main=http://h:1', '--persistent', '--dry-run'];
   const options = [
     '--health',

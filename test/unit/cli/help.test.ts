@@ -16,7 +16,7 @@ const globalOptions = [
 ];
 
 describe('--help', () => {
-  it('is there for every command', () => {
+  it('exists for every command', () => {
     const names = commandTable.flatMap(({ name, siblings = [] }) => [name, ...siblings]);
     const topLevel = all.map(({ path }) => path).filter((path) => !path.includes(' '));
     expect(topLevel).toEqual(['', ...names.filter((name) => !name.startsWith('complete-'))]);
@@ -28,7 +28,7 @@ describe('--help', () => {
     async ({ path, options, commands: below }) => {
       const help = await helpOf({ path });
       expect(help).toMatch(/^Usage: rollcall .+\n(?:.+\n)*\n[A-Z][^]+?\.\n/);
-      // A name in its own column, and a text behind it or on the next line.
+      // Matches a name in its own column, with a description beside it or on the next line.
       const described = [...help.matchAll(/^ {2}(\S.*?)(?: {2,}|\n {10,})\S/gm)].map(([, name = '']) => name);
       const names = described.flatMap((name) => name.match(/^[a-z]+|(?<!\S)--?[\w-]+/g) ?? []);
       expect(options.length).toBeGreaterThan(0);
@@ -53,7 +53,7 @@ describe('--help', () => {
     expect(help).not.toContain('env: ROLLCALL_SERVER');
   });
 
-  it.each(all)('of "$path" has 80 columns, and ends with examples', async (command) => {
+  it.each(all)('of "$path" fits 80 columns, and ends with examples', async (command) => {
     const help = await helpOf(command);
     expect(help.split('\n').filter((line) => line.length > 80)).toEqual([]);
     const [, examples = ''] = /\nExamples:\n((?: {2,}.+\n)+)$/.exec(help) ?? [];
@@ -64,7 +64,7 @@ describe('--help', () => {
       .replaceAll(' \\\n', '')
       .split('\n')
       .map((line) => line.split(' -- ')[0] ?? '');
-    // The program's own examples are of its commands.
+    // The top-level examples use the options of subcommands.
     if (command.path === '') return;
     const used = own.flatMap((line) => line.match(/(?<= )--?[a-z][\w-]*/g) ?? []);
     expect(used.filter((option) => !names.includes(option) && !['-c', '-r'].includes(option))).toEqual([]);

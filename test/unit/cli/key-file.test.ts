@@ -8,7 +8,7 @@ import { formatOf, type KeyFormat, parseKeys } from '../../../src/cli/config/key
 import type { ConfigEntry } from '../../../src/client/config/config-types.ts';
 import { cases } from '../../kit/project/effort.ts';
 
-/** What a file says, as text. */
+/** Parses a file into keys and string values. */
 function read(content: string | Uint8Array, format: KeyFormat = 'yaml', prefix = ''): Record<string, string> {
   const text = textOf(Buffer.from(content), 'f');
   const { keys } = parseKeys(text, 'f', format, prefix);
@@ -28,14 +28,14 @@ function problems(content: string, format: KeyFormat = 'yaml'): string[] {
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
 describe('keys in YAML and JSON', () => {
-  it('have the values that are written, whatever YAML makes of them', () => {
+  it('keep their literal values, without YAML type coercion', () => {
     const written = ['1.10', '007', '0x1F', '1e3', 'yes', 'No', 'true', '2024-01-02', '12:30', '12345678901234567890'];
     const yaml = written.map((value, i) => `k${i}: ${value}\n`).join('');
     expect(Object.values(read(yaml))).toEqual(written);
     expect(read('{"a": 1.10, "b": 1E3, "c": false, "d": "x"}')).toEqual({ a: '1.10', b: '1E3', c: 'false', d: 'x' });
   });
 
-  it('stand alone or in groups, and get the prefix', () => {
+  it('can be flat or nested, and get the prefix', () => {
     const yaml = 'web/a: 1\nweb: &web\n  b: "2"\n  db: { url: x }\nstaging/:\n  <<: *web\n  b: |\n    3\n';
     expect(read(yaml, 'yaml', 'eu/')).toEqual({
       'eu/web/a': '1',
@@ -46,12 +46,12 @@ describe('keys in YAML and JSON', () => {
     });
   });
 
-  it('may say which profiles of Spring are active', () => {
+  it('may set the active Spring profiles', () => {
     const yaml = 'spring:\n  profiles:\n    active: docker\n  profiles.include: mysql\n';
     expect(read(yaml)).toEqual({ 'spring/profiles/active': 'docker', 'spring/profiles.include': 'mysql' });
   });
 
-  it('can be secret, have flags, or be bytes', () => {
+  it('can be secret, have flags, or be binary', () => {
     const { keys } = parseKeys('a: { $value: x, $secret: true, $flags: 7 }\nb: { $base64: AAE= }', 'f', 'yaml', '');
     expect(keys).toEqual([
       { key: 'a', value: Buffer.from('x'), secret: true, flags: 7 },
@@ -80,15 +80,15 @@ describe('keys in YAML and JSON', () => {
     ['- a\n', '1: holds no keys; write them as .+'],
     ['# nothing\n', ' ?has no keys; write them as .+'],
     ['# settings\nA=1\n', '1: looks like a .env file; add --format env, or --format docker if Docker alone reads it'],
-  ])('are refused in %j', (yaml, problem) => {
+  ])('are rejected in %j', (yaml, problem) => {
     const pattern =
       problem.includes('.+') || problem.includes('\\') ? problem : problem.replace(/[[\]().*+?]/g, '\\$&');
     expect(problems(yaml).join('\n')).toMatch(new RegExp(`^(?:f: )?${pattern}$`));
   });
 });
 
-describe('keys in an export', () => {
-  it('of Consul are those of its processes, without their locks', () => {
+describe('importing from other stores', () => {
+  it('reads a Consul export, and skips its locks', () => {
     const items = [
       { key: 'web/', flags: 0, value: '' },
       { key: 'web/a', flags: 42, value: base64('1.10') },
@@ -104,7 +104,7 @@ describe('keys in an export', () => {
     expect(problems(text.replace(base64('1.10'), 'MS4xMA'))).toEqual(['10: [1].value: of web/a is not base64']);
   });
 
-  it('from the HTTP interface of Consul are the same', () => {
+  it('reads a response of the Consul HTTP API', () => {
     const facts = { LockIndex: 0, CreateIndex: 5, ModifyIndex: 5 };
     const items = [
       { ...facts, Key: 'web/a', Flags: 42, Value: base64('x') },
@@ -114,7 +114,7 @@ describe('keys in an export', () => {
     expect(read(JSON.stringify(items))).toEqual({ 'web/a': 'x', 'web/b': '' });
   });
 
-  it('of etcd are there with their values, also empty ones', () => {
+  it('reads an etcd export, including empty values', () => {
     const header = { cluster_id: 14841639068965178418n.toString(), revision: 5 };
     const kvs = [
       { key: base64('/web/a'), create_revision: 2, version: 1, value: base64('x'), lease: 77 },
@@ -136,7 +136,7 @@ describe('keys in an export', () => {
 });
 
 describe('keys in .env', () => {
-  it('are read as all programs read them', () => {
+  it('are parsed as all .env parsers agree', () => {
     const env = [
       '# settings',
       'PLAIN=a b  # comment',
@@ -177,7 +177,7 @@ describe('keys in .env', () => {
     ['A', /is not an assignment/],
     ['A: 1', /is not an assignment/],
     ['A=1\nA=2', /^2: A: A is there twice/],
-  ])('are refused in %j, with the form that is clear', (env, problem) => {
+  ])('are rejected in %j, with an unambiguous alternative', (env, problem) => {
     expect(problems(env, 'env').join('\n')).toMatch(problem);
   });
 
@@ -199,7 +199,7 @@ describe('an export', () => {
     return { key, text: content.toString(), value: content, secret, flags, deleted: false, ...facts };
   };
 
-  it.each(['yaml', 'json'] as const)('in %s is read back to the same keys, values, secrets and flags', (format) => {
+  it.each(['yaml', 'json'] as const)('in %s round-trips keys, values, secrets and flags', (format) => {
     const key = fc.string({
       unit: fc.integer({ min: 33, max: 126 }).map((code) => String.fromCharCode(code)),
       minLength: 1,
@@ -232,7 +232,7 @@ describe('an export', () => {
     expect(exportText(all, 'yaml', '')).toBe('"no": "no"\n"On": "On"\n"y": "y"\nnowhere: nowhere\n');
   });
 
-  it('in .env is read back to the same values, also by Node', () => {
+  it("in .env round-trips, also through Node's parser", () => {
     const isThere = (text: string): boolean => !text.includes('\0') && envValue(text) !== undefined;
     fc.assert(
       fc.property(fc.array(value.filter(isThere), { minLength: 1 }), (values) => {
@@ -247,7 +247,7 @@ describe('an export', () => {
   });
 
   it.each(["it's$5", 'C:\\tmp\\', '\\\\host\\share', `"it's"`, 'a\r\nb'])(
-    'in .env refuses %j, which programs would read differently',
+    'in .env rejects %j, which programs would read differently',
     (text) => {
       expect(() => exportText([entryOf('A', text)], 'env', '')).toThrow(
         'A cannot be put in a .env file: parsers disagree',
@@ -255,7 +255,7 @@ describe('an export', () => {
     },
   );
 
-  it('for `docker run --env-file` is read back to the same values', () => {
+  it('for `docker run --env-file` round-trips', () => {
     const values = ['', ' a b=c #d "q" ', "'$HOME'", 'C:\\tmp\\', '#'];
     const all = values.map((text, i) => entryOf(`web/K${i}`, text));
     expect(Object.values(read(`# web\n\n${exportText(all, 'docker', 'web/')}`, 'docker'))).toEqual(values);
@@ -266,7 +266,7 @@ describe('an export', () => {
     ['a\nb', 'its value has more than one line'],
     ['a\r', 'its value has more than one line'],
     ['a'.repeat(65_534), 'a line has at most 65536 bytes'],
-  ])('for `docker run --env-file` refuses what Docker cannot read', (text, why) => {
+  ])('for `docker run --env-file` rejects what Docker cannot read', (text, why) => {
     const refusal = `A cannot be put in a file for \`docker run --env-file\`: ${why}`;
     expect(() => exportText([entryOf('A', text)], 'docker', '')).toThrow(refusal);
   });

@@ -15,7 +15,7 @@ const own = {
 const says = (memberId: string, lastTerm: number, lastIndex: number, clusterId = 'f00d'): MemberReport =>
   ({ memberId, clusterId, lastTerm, lastIndex }) as MemberReport;
 
-/** Why member a may not be recovered, if b, c and d or others are gone; '': it may. */
+/** Why recovering member a is rejected, given these reports and lost voters; '' if it is allowed. */
 function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): string {
   try {
     checkAlone(own, reports, gone);
@@ -26,7 +26,7 @@ function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): 
 }
 
 describe('rollcall cluster recover', () => {
-  it('takes the best of those that are left', () => {
+  it('accepts only the most up-to-date survivor', () => {
     expect(refusal([says('b', 7, 100)], 'c', 'd', 'e')).toBe('');
     expect(refusal([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
     // A longer log of an older term can lack what was acknowledged.
@@ -36,12 +36,12 @@ describe('rollcall cluster recover', () => {
     expect(refusal([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
   });
 
-  it('refuses while a majority is there, of this cluster', () => {
+  it('fails while a majority of the same cluster responds', () => {
     expect(refusal([says('b', 7, 9), says('c', 7, 9)], 'd', 'e')).toBe('a majority is there: this member and b and c');
     expect(refusal([says('b', 7, 9), says('c', 7, 9, 'beef')], 'c', 'd', 'e')).toBe('');
   });
 
-  it('wants each silent voter named, and no other', () => {
+  it('requires --gone to list exactly the unresponsive voters', () => {
     expect(refusal([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
     expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b answers, with its data');
     expect(refusal([], 'x')).toBe('--gone: x is not a voter of the cluster');

@@ -5,7 +5,7 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import type { SessionOptions } from '../../../src/client/session/session-types.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
-it('says why no stream can be opened, not how the last one has ended', async () => {
+it('reports why reconnecting fails, not why the last stream ended', async () => {
   const session = { register: () => new Promise(() => {}), abandon: () => {} };
   const opened: SessionOptions[] = [];
   const client = {

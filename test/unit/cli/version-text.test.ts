@@ -11,7 +11,7 @@ it.each([
   ['3f2a1bc', false],
   ['latest', false],
   [undefined, false],
-])('the registration of version %s says whether ranges can find it', (version, isNoted) => {
+])('registering version %s warns only if no range can match it', (version, isNoted) => {
   const told: string[] = [];
   noteVersion({ message: (text) => void told.push(text) }, version);
   expect(told).toHaveLength(isNoted ? 1 : 0);

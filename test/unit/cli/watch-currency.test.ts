@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Currency } from '../../../src/cli/run/watch-currency.ts';
 
-describe('the currency of a watch', () => {
-  it('is told where nothing is confirmed for longer than 20 s, once, and once when it is back', () => {
+describe('watch freshness', () => {
+  it('reports stale output once after 20 s without confirmation, and once when it recovers', () => {
     const told: string[] = [];
     const currency = new Currency((text) => told.push(text.replace(/since .*/, 'since')));
     currency.look(1_000_000);
@@ -10,7 +10,7 @@ describe('the currency of a watch', () => {
     currency.look(1_020_000);
     expect(told).toEqual([]);
     for (const nowMs of [1_020_001, 1_021_000, 1_090_000]) currency.look(nowMs);
-    // From a member that has lost its leader too.
+    // This batch comes from a member that has also lost its leader.
     currency.confirmed(90_000, 7, 1_091_000);
     expect(told).toEqual(['the output may be outdated: the registry has not confirmed it since']);
     currency.confirmed(1_000, 8, 1_092_000);
@@ -18,7 +18,7 @@ describe('the currency of a watch', () => {
     expect(told.slice(1)).toEqual(['the output is current again, at revision 8']);
   });
 
-  it('says so where the member cannot say how old it is', () => {
+  it('reports stale output if its age is unknown', () => {
     const texts: string[] = [];
     const currency = new Currency((text) => texts.push(text));
     currency.confirmed(Number.MAX_SAFE_INTEGER, 7, 1_000);

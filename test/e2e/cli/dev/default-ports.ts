@@ -1,5 +1,5 @@
-// Starts `rollcall dev` with its default ports, first with all of them free and then without that of Consul's clients.
-// Prints a line of JSON for each. It needs a network of its own: see dev.test.ts.
+// Starts `rollcall dev` with its default ports twice: with all of them free, then with Consul's port taken. Prints one
+// line of JSON per run. Needs its own network namespace: see dev.test.ts.
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { devDocument, RollcallProcess } from '../../../kit/support/cli/rollcall-process.ts';

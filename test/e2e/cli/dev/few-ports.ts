@@ -1,5 +1,5 @@
-// Starts `rollcall dev --port 0` on a system that has hardly more ports than it needs, and prints its addresses.
-// It needs a network of its own: see dev.test.ts.
+// Starts `rollcall dev --port 0` with barely enough ephemeral ports, and prints its addresses. Needs its own network
+// namespace: see dev.test.ts.
 import { writeFileSync } from 'node:fs';
 import { devDocument, RollcallProcess } from '../../../kit/support/cli/rollcall-process.ts';
 

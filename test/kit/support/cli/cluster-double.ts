@@ -6,7 +6,7 @@ import { ReplicaDouble } from '../../doubles/replica-double.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';
 import { RecordingObserver } from '../../doubles/grpc-harness.ts';
 
-/** A member as the command line meets it: the real front end, and a replica that does what a test says. */
+/** A member for CLI tests: the real front end over a scripted replica. */
 export class ClusterDouble {
   readonly replica = new ReplicaDouble();
   readonly #fatal: unknown[] = [];
@@ -48,7 +48,7 @@ export class ClusterDouble {
     return `127.0.0.1:${this.#port}`;
   }
 
-  /** Rejects with the first exception that was no answer to a caller. */
+  /** Rejects with the first unexpected server exception. */
   async stop(): Promise<void> {
     await this.#server.drain(0);
     if (this.#fatal.length > 0) throw this.#fatal[0];

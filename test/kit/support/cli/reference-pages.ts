@@ -1,4 +1,4 @@
-// The commands as the program describes them.
+// Reads the command definitions and help texts from the program.
 import { join } from 'node:path';
 import type { CommandModel } from '../../../../src/cli/completion/completion-model.ts';
 import { allCommands, modelOf } from '../../../../src/cli/completion/completion-model.ts';
@@ -9,7 +9,7 @@ export const folder = join(import.meta.dirname, '../../../../docs/reference');
 
 export function commands(): CommandModel[] {
   const program = buildProgram(testIo(), { command: undefined, quietErrors: true, done: () => {} });
-  // The help of help is that of the others.
+  // `help` has no help text of its own.
   return allCommands(modelOf(program)).filter(({ path }) => path !== 'help');
 }
 

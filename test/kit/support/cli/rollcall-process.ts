@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { until } from '../../doubles/fake-member.ts';
 import { launcher } from '../../processes/process-cluster.ts';
 
-/** Within what a test may take, so that it is told what was waited for. */
+/** Shorter than the test timeout, so that the failure names the awaited text. */
 const saysMsMax = 50_000;
 
-/** Killed with the test's own process, should a test end before it has ended what it started. */
+/** Killed when the test process exits, in case a test did not clean up. */
 const living = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of living) child.kill('SIGKILL');
@@ -38,7 +38,7 @@ export class RollcallProcess {
     this.#ended = once(this.process, 'close').then(([code]) => code as number);
   }
 
-  /** Its exit code, when all of its output is there. */
+  /** Resolves with the exit code once all output has been read. */
   get exitCode(): Promise<number> {
     return this.#ended;
   }
@@ -51,7 +51,7 @@ export class RollcallProcess {
     this.process.kill(signal);
   }
 
-  /** Waits until both outputs together have the text. */
+  /** Waits until standard output or error contains the text. */
   async says(text: string | RegExp): Promise<void> {
     const has = (): boolean => {
       const all = this.stdout + this.stderr;
@@ -61,7 +61,7 @@ export class RollcallProcess {
     if (!has()) throw new Error(`ended without saying ${text}:\n${this.stdout}${this.stderr}`);
   }
 
-  /** Ends it, and what it runs: a second signal does that where a first one is not heeded. */
+  /** Stops the process and its command. Sends a second signal in case the first is ignored. */
   async kill(): Promise<void> {
     if (this.running) this.process.kill('SIGTERM');
     const again = setTimeout(() => this.process.kill('SIGTERM'), 1_000);
@@ -72,10 +72,10 @@ export class RollcallProcess {
   }
 }
 
-/** Among the lines of its log. */
+/** Finds the JSON document of `rollcall dev` among its log lines. */
 export const devDocument = /^\{"schema":"rollcall\.dev\.v1".*\}\n/m;
 
-/** `rollcall dev`, and where it serves. */
+/** Starts `rollcall dev`, and returns it with its address. */
 export async function startDev(port = 0): Promise<{ readonly process: RollcallProcess; readonly address: string }> {
   const dev = new RollcallProcess(['dev', '--port', String(port), '--output', 'json']);
   try {
@@ -88,7 +88,7 @@ export async function startDev(port = 0): Promise<{ readonly process: RollcallPr
   return { process: dev, address: server };
 }
 
-/** A directory for what commands write, and how to read it. */
+/** A temporary directory for the files that commands write. */
 export class Scratch {
   readonly path = mkdtempSync(join(tmpdir(), 'rollcall-cli-'));
 

@@ -2,7 +2,7 @@ import { Readable, Writable } from 'node:stream';
 import type { CliIo } from '../../../../src/cli/context.ts';
 import { runCli } from '../../../../src/cli/program.ts';
 
-/** Keeps what is written. */
+/** A stream that captures its output. */
 export class Captured extends Writable {
   text = '';
 
@@ -14,10 +14,10 @@ export class Captured extends Writable {
 
 export interface CliRun {
   readonly exitCode: Promise<number>;
-  /** What was printed until now. */
+  /** The output so far. */
   stdout(): string;
   stderr(): string;
-  /** As Ctrl-C. */
+  /** Simulates Ctrl-C. */
   interrupt(): void;
 }
 
@@ -50,7 +50,7 @@ export interface TestIo {
   readonly runtime?: CliIo['runtime'];
 }
 
-/** The process around a command, as far as a test gives it. */
+/** Builds a CliIo, with defaults for anything not given. */
 export function testIo(given: TestIo = {}): CliIo {
   const { stdin = '', stdout, stderr, signal = new AbortController().signal, launcherPath } = given;
   return {
@@ -85,7 +85,7 @@ export function cli(...args: readonly string[]): Promise<CliResult> {
   return cliWith('', ...args);
 }
 
-/** The same with a text on its standard input. */
+/** Like `cli`, with standard input. */
 export async function cliWith(stdin: string, ...args: readonly string[]): Promise<CliResult> {
   const run = startCliWith(stdin, args);
   const exitCode = await run.exitCode;
