@@ -44,7 +44,7 @@ ${messages.map(({ name }) => `    ${name},\n`).join('')}  };
 `;
 }
 
-/** These types and those of their fields, each after those that it needs. */
+/** These types and their field types, in dependency order. */
 function withInner(names: readonly string[], typeOf: ReadonlyMap<string, TypeText>): readonly TypeText[] {
   const found = new Set<TypeText>();
   const visit = (name: string, outer: readonly string[]): void => {
@@ -60,7 +60,7 @@ function withInner(names: readonly string[], typeOf: ReadonlyMap<string, TypeTex
   return [...found];
 }
 
-/** By number, as the decoder looks them up. */
+/** The names of the enum values, indexed by number. */
 function namesText({ name, values }: EnumText): string {
   assert(
     values.every(({ number }, i) => number === i),
@@ -74,7 +74,7 @@ function countsText({ name, fields }: MessageText): string {
   return counted.length === 0 ? '' : `  readonly ${name}: { ${counted.join('; ')} };\n`;
 }
 
-/** A message within itself is described without the field that leads there: requests need no deeper nesting. */
+/** A recursive message is described to a depth of one: requests need no deeper nesting. */
 function tablesText(message: MessageText, typeOf: ReadonlyMap<string, TypeText>): string {
   const { name, fields } = message;
   const tableText = (constant: string, described: readonly FieldText[]): string => {

@@ -5,6 +5,7 @@ import { ReplicatedKeysApi } from '../registry/api/config/keys-api.ts';
 import { LocalCallers } from '../registry/api/traffic/local-callers.ts';
 import { ReplicatedLocksApi } from '../registry/api/locks/locks-api.ts';
 import { ReplicaClusterApi } from '../registry/api/cluster/cluster-api.ts';
+import { permissions } from '../registry/api/methods/all.ts';
 import { ReplicatedRegistryApi } from '../registry/api/registry/registry-api.ts';
 import { ClusterView } from '../registry/api/traffic/cluster-view.ts';
 import { noRemotes, type RemoteSource } from '../registry/api/traffic/remote-types.ts';
@@ -156,6 +157,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
 
 function accessOf({ administrators = [], clock, onChanged, onRefused, replica }: MemberServicesOptions): Access {
   return new Access({
+    permissions,
     state: () => replica.state,
     administrators,
     isBehind: () => replica.ageMs() === unknownAgeMs,

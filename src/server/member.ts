@@ -15,7 +15,7 @@ import type { SpanSource } from '../base/call-span.ts';
 import { isLoopback } from '../base/net/loopback.ts';
 import type { WireName } from '../frontends/grpc/client-wire.ts';
 import { GrpcServer } from '../frontends/grpc/grpc-server.ts';
-import { ownServices } from '../frontends/grpc/own-services.ts';
+import { ownServices } from '../frontends/grpc/router.ts';
 import type { LocalCalls } from '../frontends/grpc/local-calls.ts';
 import { grpcLimits } from '../frontends/grpc/limits.ts';
 import type { GrpcObserver } from '../frontends/grpc/observer.ts';

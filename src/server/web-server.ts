@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { ClientTlsOptions } from '../daemon/net/tls.ts';
+import { encodeConfigBatch } from '../registry/api/methods/config.ts';
 import { responseLimits } from '../registry/api/response-limits.ts';
 import { ServiceCounts } from '../registry/api/registry/service-counts.ts';
 import { ClientIdentities } from '../registry/auth/connections.ts';
@@ -10,7 +11,6 @@ import { TimeSlices } from '../base/time-slices.ts';
 import type { ConsulFront, ConsulOptions } from '../frontends/consul/consul-front.ts';
 import { givenToken } from '../frontends/consul/given-token.ts';
 import { fileDescriptors } from '../frontends/grpc/file-descriptors.ts';
-import { renderBatch } from '../frontends/grpc/render-config.ts';
 import { callerOf } from '../frontends/http/caller-of.ts';
 import { eventPaths } from '../frontends/http/event-paths.ts';
 import { ForeignPages, type ForeignPagesOptions } from '../frontends/http/foreign-pages.ts';
@@ -69,7 +69,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     config,
     counts,
     registry,
-    renderBatch,
+    renderBatch: encodeConfigBatch,
     onError,
     quotas,
     replica,

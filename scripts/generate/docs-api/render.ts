@@ -1,6 +1,7 @@
+import { allMethods, type Method } from '../../../src/registry/api/methods/all.ts';
+import { commonErrors } from '../../../src/registry/api/methods/errors.ts';
 import { reasonCodes } from '../../../src/base/errors.ts';
 import type { EnumText, FieldText, Interface, MessageText, MethodText, TypeText } from './interface.ts';
-import { anyCall, type MethodErrors, methodErrors } from './method-errors.ts';
 import { layOut } from './sections.ts';
 
 const sharedTitle = 'Shared types';
@@ -19,13 +20,8 @@ const opening = [
   '- Ignore fields and enum values that your client does not know: they come from a newer member.',
 ].join('\n');
 
-/** The page as Markdown. Throws where a method has no list of errors or a list no method, or two headings collide. */
+/** The page as Markdown. Throws if a method has no entry, or if two headings collide. */
 export function renderPage(all: Interface): string {
-  const methods = all.services.flatMap((service) => service.methods);
-  const names = new Set(methods.map((method) => method.name));
-  const stray = Object.keys(methodErrors).filter((name) => !names.has(name));
-  if (stray.length > 0)
-    throw new Error(`scripts/generate/docs-api/method-errors.ts: no such method: ${stray.join(', ')}`);
   const sections = layOut(all);
   const page = new Page(new Set(all.types.map((type) => type.name)));
   const parts = [opening, `From ${all.files.map((file) => `[\`${file}\`](../../${file})`).join(', ')}.`];
@@ -38,7 +34,7 @@ export function renderPage(all: Interface): string {
   for (const type of sections.shared) body.push(...page.type(3, type));
   body.push(page.heading(2, anyCallTitle));
   body.push(
-    `${reasonLinks(anyCall)}. Each method lists its further errors. If an error has \`RetryInfo\`, retry after the ` +
+    `${reasonLinks(commonErrors)}. Each method lists its further errors. If an error has \`RetryInfo\`, retry after the ` +
       'delay that it gives.',
   );
   parts.push(page.contents(), ...body);
@@ -74,13 +70,13 @@ class Page {
     const { name, path, comment, request, requestStream, response, responseStream } = method;
     const taken = `${requestStream ? 'a stream of ' : ''}${this.#typeLink(request)}`;
     const given = `${responseStream ? 'a stream of ' : ''}${this.#typeLink(response)}`;
-    const errors = methodErrors[name];
-    if (errors === undefined) throw new Error(`scripts/generate/docs-api/method-errors.ts says nothing of ${name}`);
+    const entry = allMethods.find((each) => each.path === path);
+    if (entry === undefined) throw new Error(`${name} has no entry in src/registry/api/methods`);
     return [
       this.heading(3, name),
       this.prose(comment),
       `\`${path}\` takes ${taken} and returns ${given}.`,
-      errorsOf(errors),
+      errorsOf(entry),
       ...types.flatMap((type) => this.type(4, type)),
     ];
   }
@@ -126,7 +122,7 @@ class Page {
   }
 }
 
-function errorsOf({ reasons, note }: MethodErrors): string {
+function errorsOf({ errors: reasons, errorNote: note }: Method): string {
   const any = `those of [any call](#${anchorOf(anyCallTitle)})`;
   const list = reasons.length === 0 ? `**Errors**: ${any}.` : `**Errors**: ${reasonLinks(reasons)}, and ${any}.`;
   return note === undefined ? list : `${list} ${markdown(note)}`;
@@ -136,7 +132,7 @@ function reasonLinks(reasons: readonly string[]): string {
   return reasons.map(reasonLink).join(', ');
 }
 
-/** To its row: each has an anchor in docs/reference/errors.md. */
+/** Links to the row of the reason in docs/reference/errors.md. */
 function reasonLink(reason: string): string {
   return `[${reason}](errors.md#${reason.toLowerCase()})`;
 }
@@ -159,7 +155,7 @@ function table(header: readonly string[], rows: readonly (readonly string[])[]):
   return [line(header), `|${'---|'.repeat(header.length)}`, ...rows.map(line)].join('\n');
 }
 
-/** A comment as Markdown that shows it as it is; reasons of errors become links. */
+/** Escapes a comment for Markdown; error reasons become links. */
 function markdown(comment: string): string {
   const parts = comment.split(/(`[^`]*`)/);
   return parts.map((part, i) => (i % 2 === 1 ? part : plain(part))).join('');

@@ -32,7 +32,7 @@ export interface CallContext {
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
   /** Gets each unary method, for the other front ends. */
-  readonly onUnary?: (method: UnaryMethod<unknown, unknown>) => void;
+  readonly onUnary?: (method: UnaryMethod<unknown>) => void;
 }
 
 /** The part of a call that says who calls and whether it is over. */

@@ -80,7 +80,7 @@ export class GrpcServer {
     const identities = options.tls && new ClientIdentities(options.tls, options.clock);
     const rules = (this.#rules = options.access);
     const callers = new Callers(new Credentials({ access: rules, connections: identities, jwt: options.jwt }));
-    const unary = new Map<MethodName, UnaryMethod<unknown, unknown>>();
+    const unary = new Map<MethodName, UnaryMethod<unknown>>();
     const context: CallContext = {
       clock: options.clock,
       limits,

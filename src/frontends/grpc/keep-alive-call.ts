@@ -7,7 +7,7 @@ import type { RollcallError } from '../../base/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
-import { renderKeepAlive } from './render-registry.ts';
+import { renderKeepAlive } from './render-keep-alive.ts';
 import { callStatusOf } from './status-errors.ts';
 
 /** One request: what it asks, and its answer once there. */

@@ -8,9 +8,9 @@ import type { EndingCall, UnaryMethod } from './unary-call.ts';
 /** Makes unary calls for the other front ends of this member, with the same checks and metrics as over gRPC. */
 export class LocalCalls {
   readonly #context: CallContext;
-  readonly #methods: ReadonlyMap<MethodName, UnaryMethod<unknown, unknown>>;
+  readonly #methods: ReadonlyMap<MethodName, UnaryMethod<unknown>>;
 
-  constructor(context: CallContext, methods: ReadonlyMap<MethodName, UnaryMethod<unknown, unknown>>) {
+  constructor(context: CallContext, methods: ReadonlyMap<MethodName, UnaryMethod<unknown>>) {
     this.#context = context;
     this.#methods = methods;
   }
@@ -24,7 +24,7 @@ export class LocalCalls {
     const ended = (outcome: 'OK' | RollcallError['code']): void =>
       observer.callEnded(method.name, outcome, clock.monotonicMs() - startedMs);
     try {
-      const answer = method.render(await method.run(method.parse(request, caller), caller, call));
+      const answer = method.render(await method.run(request, caller, call));
       ended('OK');
       return answer;
     } catch (thrown) {

@@ -2,8 +2,8 @@ import type { SessionAnswer, SessionResult } from '../../registry/api/types.ts';
 import { unreachable } from '../../base/assert.ts';
 import { encodeRpcStatus, statusFactsOf } from '../../base/encoding/rpc-status.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
+import { writeResponseHeader } from '../../gen/responses.ts';
 import type { LostInstance } from '../../core/state-machine/types.ts';
-import { writeHeader } from './render-header.ts';
 
 // Answers of a session's stream as bytes; the numbers are those of the fields in proto/rollcall/v1/registry.proto.
 const writer = new WireWriter();
@@ -16,13 +16,15 @@ export function renderSessionAnswer(answer: SessionAnswer): Uint8Array {
   switch (answer.kind) {
     case 'opened':
       writer.beginMessage(1);
-      writeHeader(writer, 1, answer.header);
+      writeResponseHeader(writer.beginMessage(1), answer.header);
+      writer.endMessage();
       writer.uint(2, answer.sessionId).uint(3, answer.ttlMs).uint(4, answer.lastSequence);
       writer.uint(5, answer.instances).bool(6, answer.moreLost);
       break;
     case 'written':
       writer.beginMessage(2);
-      writeHeader(writer, 1, answer.header);
+      writeResponseHeader(writer.beginMessage(1), answer.header);
+      writer.endMessage();
       writer.uint(2, answer.sequence);
       for (const result of answer.results) writeResult(result);
       break;

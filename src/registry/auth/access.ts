@@ -15,7 +15,7 @@ import {
   type Verb,
 } from '../../core/state-machine/tables/access-table.ts';
 import { anonymous, type Identity } from './identity.ts';
-import { type GuardedMethod, type MethodName, type Permission, type Permissions, permissions } from './permissions.ts';
+import type { GuardedMethod, MethodName, Permission, Permissions } from './permissions.ts';
 
 /** A change that a caller has made. */
 export interface AccessChange {
@@ -41,6 +41,7 @@ export interface AccessRefusal {
 }
 
 export interface AccessOptions {
+  readonly permissions: Permissions;
   readonly state: () => Registry;
   /** Identities that may do everything, whatever the rules are. */
   readonly administrators: readonly string[];
@@ -72,11 +73,12 @@ const everything = '*';
 export class Access {
   readonly #options: AccessOptions;
   readonly #administrators: ReadonlySet<string>;
-  #permissions: Permissions = permissions;
+  #permissions: Permissions;
   #rules: Rules = { revision: -1, enforcement: 'off', byIdentity: new Map(), validTokens: new Set() };
 
   constructor(options: AccessOptions) {
     this.#options = options;
+    this.#permissions = options.permissions;
     this.#administrators = new Set(options.administrators);
   }
 

@@ -1,3 +1,4 @@
+import { allMethods } from '../../registry/api/methods/all.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { CallOutcome, GrpcObserver, MethodName, RefusalCause } from '../../frontends/grpc/observer.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
@@ -16,7 +17,9 @@ export interface GrpcTelemetryOptions {
 const lineEveryMs = 10_000;
 
 /** How long a stream was open, or a caller waited for others, says nothing of how fast it was served. */
-const lasting: ReadonlySet<MethodName> = new Set(['KeepAlive', 'Session', 'Watch', 'ConfigWatch', 'Lock', 'Backup']);
+const lasting: ReadonlySet<MethodName> = new Set(
+  allMethods.filter((method) => !('handle' in method)).map(({ name }) => name),
+);
 
 /** Counts what the gRPC front end does, and logs what is slow or refused. Nothing of a request goes into the log. */
 export class GrpcTelemetry implements GrpcObserver {

@@ -1,16 +1,23 @@
-// The requests of corpus.txt: kept for good, sent as they are and with changes.
+// The requests in corpus.txt and the example of each method. The fuzzer sends them both unchanged and mutated.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CorpusEntry } from '../../kit/fuzz/cases.ts';
 import { loadMethods } from '../../kit/fuzz/proto-methods.ts';
+import { allMethods } from '../../../src/registry/api/methods/all.ts';
+import { requests } from '../../kit/support/api/methods.ts';
 
-const methods = loadMethods().own.map(({ name }) => name);
+const { own, drawn } = loadMethods();
+const methods = own.map(({ name }) => name);
+const examples: readonly CorpusEntry[] = allMethods
+  .filter(({ path }) => drawn.some((method) => method.path === path))
+  .map(({ name, rpc }) => ({ method: rpc, name: `example of ${name}`, messages: [Buffer.from(requests[name])] }));
 
 export const corpus: readonly CorpusEntry[] = readFileSync(join(import.meta.dirname, 'corpus.txt'), 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'))
   .map((line) => entryOf(line))
-  .flatMap((entry) => methodsOf(entry.method).map((method) => ({ ...entry, method })));
+  .flatMap((entry) => methodsOf(entry.method).map((method) => ({ ...entry, method })))
+  .concat(examples);
 
 /** Expands `*` and `* except METHOD`. */
 function methodsOf(pattern: string): string[] {
@@ -24,7 +31,7 @@ function entryOf(line: string): CorpusEntry {
   return { method, name, messages: messages.split(' ').map((text) => bytesOf(text, name)) };
 }
 
-/** `0a0b(2200)*3;` is 0a0b220022002200; `-` is no byte at all. */
+/** `0a0b(2200)*3;` is 0a0b220022002200; `-` is an empty message. */
 function bytesOf(text: string, name: string): Buffer {
   if (text === '-') return Buffer.alloc(0);
   const parts = [...text.matchAll(/\(([0-9a-f]+)\)\*(\d+);|([0-9a-f]+)/g)];

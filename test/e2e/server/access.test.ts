@@ -1,16 +1,16 @@
-// Rights on a real member: whatever is called, with whichever credential, nobody gets more than the rules allow.
+// Access control on a real member: no method and no credential grants more than the rules allow.
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type GuardedMethod, permissions } from '../../../src/registry/auth/permissions.ts';
+import { allMethods, type Method } from '../../../src/registry/api/methods/all.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { RegistrationOptions } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { requests } from './requests.ts';
+import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 const day = 86_400_000;
@@ -56,7 +56,7 @@ beforeAll(async () => {
   const auth = `auth:\n  administrators: [token:root]\n  jwt:\n    - ${trusted}\n`;
   const extraConfiguration = `${auth}audit:\n  file: audit.jsonl\n`;
   const members = await planMembers(1, true);
-  // The first administrator has to come from somewhere: here from a time when anybody was one.
+  // Create the first tokens while anonymous callers are administrators.
   const open = new ProcessCluster({ directory, members, extraConfiguration: 'auth: {administrators: [anonymous]}\n' });
   open.startAll();
   await open.leader(60_000);
@@ -88,7 +88,7 @@ beforeAll(async () => {
     await admin.register(registration(service, 'a', namespace ?? 'default'));
   }
   await admin.access.enforce('on');
-  // A member refuses nobody before it knows that it has all rules.
+  // A member denies no request until it has caught up with the rules.
   await admin.listServices();
 }, 120_000);
 
@@ -98,31 +98,26 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-function serviceOf(method: GuardedMethod): string {
-  if (method.startsWith('Config')) return 'Config';
-  if (/[Ll]ock/.test(method)) return 'Locks';
-  if (/Resolve|Explain|[Dd]rain|Watchers|Health|Polic|Remote|Calls|Map/.test(method)) return 'Traffic';
-  if (/Role|Token|Enforcement|WhoAmI/.test(method)) return 'Access';
-  return /Member|Leadership|Backup|Status$/.test(method) && method !== 'SetStatus' ? 'Cluster' : 'Registry';
-}
-
-/** How a call ends: a status, or the error within the answer of a watch. */
-async function outcome(grpc: Client, method: GuardedMethod, token: string | undefined): Promise<string> {
+/** How a call ends: a status, or the error within the response of a watch. */
+async function outcome(
+  grpc: Client,
+  { name: method, path, shape }: Method,
+  token: string | undefined,
+): Promise<string> {
   const metadata = new Metadata();
   if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
   const same = (bytes: Buffer): Buffer => bytes;
-  const path = `/rollcall.v1.${serviceOf(method)}/${method.replace(/^Config|(?<=^List)Locks$/, '')}`;
   const request = Buffer.from(requests[method]);
   const deadline = Date.now() + 20_000;
   const nameOf = (code: number): string => status[code] ?? String(code);
-  if (!['KeepAlive', 'Session', 'Watch', 'ConfigWatch', 'Backup'].includes(method)) {
+  if (shape === 'unary') {
     return new Promise((resolve) => {
       grpc.makeUnaryRequest(path, same, same, request, metadata, { deadline }, (error) => {
         resolve(error === null ? 'OK' : nameOf(error.code));
       });
     });
   }
-  if (method === 'ConfigWatch' || method === 'Backup') {
+  if (shape === 'server-stream') {
     return new Promise((resolve) => {
       const stream = grpc.makeServerStreamRequest(path, same, same, request, metadata, { deadline });
       stream.on('data', () => {
@@ -144,9 +139,11 @@ async function outcome(grpc: Client, method: GuardedMethod, token: string | unde
 }
 
 describe('each method', () => {
-  const methods = Object.keys(permissions) as GuardedMethod[];
+  const methods = allMethods.map(({ name }) => name);
   const open = new Set(['WhoAmI']);
-  /** Those for which this caller has a right; what else goes wrong with the request does not matter. */
+  const reads = `WhoAmI RevokeLease KeepAlive RenewLease GetLease Discover ListServices ListNamespaces ListChanges Watch
+    Resolve Explain ListPolicies ListRemotes ListWatchers ReportCalls GetMap Status ListMembers`.split(/\s+/);
+  /** The methods that each caller may call. Not derived from the entries, so that a wrong permission fails here. */
   const allowed: Readonly<Record<string, ReadonlySet<string>>> = {
     nobody: open,
     unknown: open,
@@ -167,29 +164,21 @@ describe('each method', () => {
       'Unlock',
       ...methods.filter((method) => method.startsWith('Config')),
     ]),
-    web: new Set(
-      methods.filter((method) => {
-        const permission = permissions[method];
-        const isOfService = !['all', 'always'].includes(permission.on) && !('kind' in permission);
-        return isOfService && !('verb' in permission && permission.verb === 'operate');
-      }),
-    ),
-    reader: new Set(
-      methods.filter((method) => {
-        const permission = permissions[method];
-        return !('verb' in permission) || (permission.verb === 'read' && !('kind' in permission));
-      }),
-    ),
+    web: new Set([
+      ...reads,
+      ...'Register BatchRegister Update SetStatus Deregister GrantLease Session ReportHealth'.split(' '),
+    ]),
+    reader: new Set(reads),
     root: new Set(methods),
   };
 
-  it.each(Object.keys(allowed))('serves %s only what they may do', async (name) => {
+  it.each(Object.keys(allowed))('allows %s only the permitted methods', async (name) => {
     const grpc = new Client(address, credentials.createInsecure(), { 'grpc.enable_retries': 0 });
     const token = name === 'nobody' ? undefined : (tokens.get(name) ?? `rct_${'x'.repeat(43)}`);
     const refused: string[] = [];
-    for (const method of methods) {
+    for (const method of allMethods) {
       const ended = await outcome(grpc, method, token);
-      if (ended === 'UNAUTHENTICATED' || ended === 'PERMISSION_DENIED') refused.push(`${method} ${ended}`);
+      if (ended === 'UNAUTHENTICATED' || ended === 'PERMISSION_DENIED') refused.push(`${method.name} ${ended}`);
     }
     grpc.close();
     const isKnown = ['none', 'other', 'web', 'keys', 'reader', 'root'].includes(name);
@@ -200,7 +189,7 @@ describe('each method', () => {
   });
 });
 
-describe('a caller with rights on some services', () => {
+describe('a caller with permissions on some services', () => {
   it('sees only these in lists', async () => {
     const web = clientOf('web');
     expect((await web.listServices()).services.map(({ service }) => service)).toEqual(['web']);
@@ -211,7 +200,7 @@ describe('a caller with rights on some services', () => {
     other.close();
   });
 
-  it('cannot write or watch beyond them, also not in a batch or a session', async () => {
+  it('cannot write or watch beyond them, even in a batch or a session', async () => {
     const web = clientOf('web');
     const { instance: own } = registration('web', 'b');
     const { instance: foreign } = registration('db', 'b');
@@ -239,7 +228,7 @@ describe('a caller with rights on some services', () => {
   });
 });
 
-it('a token of a trusted issuer names its service account, and one for somebody else counts for nothing', async () => {
+it('a token of a trusted issuer identifies its service account, unless it is for another audience', async () => {
   const identity = `jwt:${issuer}:system:serviceaccount:shop:web`;
   const rules = [
     { verbs: ['read'], service: 'web' },
@@ -276,7 +265,7 @@ it('metrics of services show each caller what it may read', async () => {
   expect(await scrape()).toMatch(/^401 without a credential nobody may read/);
 });
 
-it('keys are read, compared and written by those who may alone', async () => {
+it('only permitted callers can read, compare and write keys', async () => {
   const { access, config } = clientOf('keys');
   const may = async (records: { readonly [kind in 'service' | 'key' | 'lock']?: string }) =>
     (await access.whoAmI({ can: { verb: 'configure', ...records } })).allowed;
@@ -336,8 +325,8 @@ it('a session keeps its instances while its token expires or is revoked, if the 
   client.close();
 });
 
-describe('a change of rights', () => {
-  it('ends a watch of keys whose right was withdrawn', async () => {
+describe('a change of permissions', () => {
+  it('ends a watch of keys whose permission was revoked', async () => {
     const rules = [{ key: 'default/late*', verbs: ['read'] as const }];
     await admin.access.putRole({ name: 'late', rules, identities: ['token:none'] });
     const none = clientOf('none');
@@ -371,7 +360,7 @@ describe('a change of rights', () => {
     short.close();
   });
 
-  it('ends a watch whose right was withdrawn, and leaves others alone', async () => {
+  it('ends a watch whose permission was revoked, and leaves others alone', async () => {
     const rule = { service: 'web', verbs: ['read'] as const };
     await admin.access.putRole({ name: 'brief', rules: [rule], identities: ['token:none'] });
     const none = clientOf('none');
@@ -443,7 +432,7 @@ it('sessions and transactions of Consul are checked key by key, and a session be
   expect(await call('keys', 'GET', 'session/list')).toEqual([200, '[]']);
 });
 
-it('who has changed what stands in the history and the audit log, without a token', async () => {
+it('the history and the audit log record who changed what, but no token', async () => {
   const web = clientOf('web');
   await web.register(registration('web', 'audited'));
   await web.deregister({ service: 'web', id: 'audited', reason: 'no longer needed' });

@@ -8,7 +8,7 @@ import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { eventPaths } from '../../../src/frontends/http/event-paths.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { waitFor } from '../../kit/processes/process-cluster.ts';
-import { requests } from './requests.ts';
+import { requests } from '../../kit/support/api/methods.ts';
 
 let dev: RollcallProcess;
 let url: string;

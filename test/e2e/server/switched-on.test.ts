@@ -8,7 +8,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { makeTls } from '../../kit/processes/tls-cluster.ts';
-import { requests } from './requests.ts';
+import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 const same = (bytes: Buffer): Buffer => bytes;

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
+import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { writeGetMapResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { renderGetMap } from '../../../src/frontends/grpc/render-traffic.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;
@@ -76,7 +77,7 @@ describe('the map', () => {
     const largest = { calls: 2 ** 32 - 1, errors: 2 ** 32 - 1, totalUs: 2 ** 53 - 1, slowestUs: 2 ** 53 - 1 };
     const digests = [digest('pay', largest), digest('cart', { ...largest, calls: 1, errors: 0 })];
     for (let port = 0; port < 100; port++) await report(port, 'shop', digests, 1);
-    const { arrows } = v1.GetMapResponse.decode(renderGetMap(await map()));
+    const { arrows } = v1.GetMapResponse.decode(encode(writeGetMapResponse, await map()));
     expect(arrows).toMatchObject([{ meanUs: 2 ** 53 - 1 }, { callsPerMinute: 2 ** 53 - 1 }]);
   });
 

@@ -6,6 +6,7 @@ import { Admission } from '../../../src/registry/api/admission.ts';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { ReplicatedLocksApi } from '../../../src/registry/api/locks/locks-api.ts';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
@@ -18,7 +19,7 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
-import { ownServices } from '../../../src/frontends/grpc/own-services.ts';
+import { ownServices } from '../../../src/frontends/grpc/router.ts';
 import { encodeMembership } from '../../../src/core/raft/system-entries.ts';
 import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { frameBytesMax } from '../../../src/core/storage/log/frame.ts';
@@ -147,6 +148,7 @@ function setUp() {
   const { replica } = config;
   const { clock, hub } = replica;
   const access = new Access({
+    permissions,
     state: () => replica.state,
     administrators: [caller.actor],
     wallMs: () => clock.wallMs(),

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { fittingPage } from '../../../src/registry/api/traffic/list-watchers.ts';
+import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseExplain, parseListWatchers } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
 import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
@@ -11,8 +12,8 @@ import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-
 import type { ListWatchersAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
+import { writeListWatchersResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { renderListWatchers } from '../../../src/frontends/grpc/render-traffic.ts';
 import { nameOf } from '../../../src/core/watch/view-reader.ts';
 import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
 import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
@@ -172,6 +173,6 @@ it('an answer has those that lag most if there are too many watchers for 4 MiB',
   const watchers = fittingPage(watchersOf(20_000));
   expect(watchers.length).toBeGreaterThan(8_000);
   expect(watchers.map(({ acknowledgedRevision }) => acknowledgedRevision)).toEqual(watchers.map((_, i) => i + 1));
-  const bytes = renderListWatchers({ header, watchers, silentMembers: [] });
+  const bytes = encode(writeListWatchersResponse, { header, watchers, silentMembers: [] });
   expect(bytes.length).toBeLessThanOrEqual(apiBounds.pageBytesMax);
 });

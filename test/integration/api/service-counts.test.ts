@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { serviceCountBounds, ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { anonymous } from '../../../src/registry/auth/identity.ts';
@@ -54,6 +55,7 @@ function started(bounds = serviceCountBounds): ServiceCounts {
   } as unknown as Replica;
   const nothing = (): void => undefined;
   const access = new Access({
+    permissions,
     state: () => state,
     administrators: [],
     wallMs: () => nowMs,

@@ -13,6 +13,7 @@ import {
 } from 'dns-packet';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -41,6 +42,7 @@ function setUp(instances = 0) {
   const { replica } = double;
   const nothing = (): void => undefined;
   const access = new Access({
+    permissions,
     state: () => replica.state,
     administrators: [],
     wallMs: () => 1,

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { afterEach, expect, it } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access, type AccessRefusal } from '../../../src/registry/auth/access.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -31,7 +32,6 @@ function echoService(access: Access, context: CallContext): GrpcService {
     implementation: {
       Say: unaryHandler(context, {
         name: say,
-        parse: (bytes) => bytes,
         run: async (service, caller) => {
           access.check(say, caller, () => [Buffer.from(service).toString()]);
           return service;
@@ -70,6 +70,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
   apply({ kind: 'enforce', enforcement: 'on' });
   const refusals: AccessRefusal[] = [];
   const access = new Access({
+    permissions,
     state: () => driver.state,
     administrators: [],
     wallMs: () => 1,

@@ -16,8 +16,7 @@ describe.each(wireNames)('responses over the wire %s', (wire) => {
     const onError = vi.fn<(...values: unknown[]) => void>();
     const method = {
       name: 'test.Sizes/Get',
-      parse: (bytes: Uint8Array) => Number(String(bytes)),
-      run: async (size: number) => size,
+      run: async (bytes: Uint8Array) => Number(String(bytes)),
       render: (size: number) => new WireWriter().varint(size).raw(new Uint8Array(size)).finish(),
     } as const;
     const definition = bytesService('test.Sizes', { Get: 'unary' });

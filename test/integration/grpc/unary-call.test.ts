@@ -21,7 +21,6 @@ class Harness {
     const context = { clock: this.clock, limits: grpcLimits, observer: this.observer, onError: () => undefined };
     const handler = unaryHandler(context, {
       name: 'Register',
-      parse: (bytes) => bytes,
       run: async (_request, caller) => void this.callers.push(caller),
       render: () => new Uint8Array(0),
     });

@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events';
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
@@ -45,6 +46,7 @@ function setUp(quotas?: SmallQuotas) {
   replica.onApplied = (listener) => (listeners.push(listener), () => undefined);
   const nothing = (): void => undefined;
   const access = new Access({
+    permissions,
     state: () => driver.state,
     administrators: [],
     wallMs: () => 1,

@@ -8,7 +8,7 @@ import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
 import type { GrpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import type { CallOutcome, GrpcObserver, MethodName, RefusalCause } from '../../../src/frontends/grpc/observer.ts';
-import { ownServices } from '../../../src/frontends/grpc/own-services.ts';
+import { ownServices } from '../../../src/frontends/grpc/router.ts';
 import { ScriptedAdmin } from './scripted-admin.ts';
 import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ReplicatedAccessApi } from '../../../src/registry/api/access/access-api.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseCreateToken, parseRevokeToken } from '../../../src/registry/api/access/parse-access.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
@@ -40,7 +41,7 @@ function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
   } as unknown as Replica;
   const nothing = (): void => undefined;
   const options = { administrators: ['cert:op'], wallMs, onRefused: nothing, onChanged: nothing };
-  const access = new Access({ ...options, state: () => driver.state });
+  const access = new Access({ permissions, ...options, state: () => driver.state });
   return { api: new ReplicatedAccessApi({ replica, access, wallMs }), access, replica, member, change };
 }
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { readChanges } from '../../../src/registry/api/registry/changes-page.ts';
-import { renderListChanges } from '../../../src/frontends/grpc/render-registry.ts';
 import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
 import { RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
+import { responseOf } from '../../kit/support/api/methods.ts';
 
 /** What gRPC clients accept by default. */
 const clientBytesMax = 4 * 1024 * 1024;
@@ -26,11 +26,12 @@ function registerTogether(driver: RegistryDriver, name: string, count: number, b
 }
 
 /** All pages, for a client that hands `next_before_revision` back. */
-function pagesOf({ state }: RegistryDriver, id = ''): string[][] {
+async function pagesOf({ state }: RegistryDriver, id = ''): Promise<string[][]> {
   const pages: string[][] = [];
   for (let beforeRevision = 0; ; ) {
     const page = readChanges(state, { ...query, id, beforeRevision });
-    expect(renderListChanges({ header, ...page }).length).toBeLessThanOrEqual(clientBytesMax);
+    const response = await responseOf('ListChanges', { registry: { listChanges: async () => ({ header, ...page }) } });
+    expect(response.length).toBeLessThanOrEqual(clientBytesMax);
     pages.push(idsOf(page.changes));
     if (page.nextBeforeRevision === 0) return pages;
     beforeRevision = page.nextBeforeRevision;
@@ -44,23 +45,23 @@ const ids = (name: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${name}-${count - 1 - i}`);
 
 describe('a page of changes', () => {
-  it('ends within a revision that is larger than a page, and the next one continues there', () => {
+  it('ends within a revision that is larger than a page, and the next one continues there', async () => {
     const driver = new RegistryDriver();
     driver.raiseLevel(7);
     registerTogether(driver, 'old', 2, 10);
     registerTogether(driver, 'large', 250, 60_000);
     registerTogether(driver, 'new', 2, 10);
-    const pages = pagesOf(driver);
+    const pages = await pagesOf(driver);
     expect(pages.length).toBeGreaterThan(3);
     expect(pages.flat()).toEqual([...ids('new', 2), ...ids('large', 250), ...ids('old', 2)]);
-    expect(pagesOf(driver, 'large-7')).toEqual([['large-7']]);
+    expect(await pagesOf(driver, 'large-7')).toEqual([['large-7']]);
   });
 
-  it('has whole revisions if they fit', () => {
+  it('has whole revisions if they fit', async () => {
     const driver = new RegistryDriver();
     registerTogether(driver, 'old', 60, 50_000);
     registerTogether(driver, 'new', 30, 50_000);
-    expect(pagesOf(driver)).toEqual([ids('new', 30), ids('old', 60)]);
+    expect(await pagesOf(driver)).toEqual([ids('new', 30), ids('old', 60)]);
   });
 
   it('begins before a revision that a user names', () => {

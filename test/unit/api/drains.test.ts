@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import {
   parseDrain,
   parseExplain,
@@ -150,6 +151,7 @@ describe('a drain', () => {
     const changes: AccessChange[] = [];
     const double: TrafficDouble = new TrafficDouble({
       access: new Access({
+        permissions,
         state: () => double.replica.state,
         administrators: [],
         wallMs: () => 1,

@@ -4,8 +4,8 @@ import { parseListPolicies, parseSetPolicy } from '../../../src/registry/api/tra
 import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { countOverdueRoutes } from '../../../src/registry/api/traffic/policies.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { renderListPolicies } from '../../../src/frontends/grpc/render-traffic.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
+import { responseOf } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 type Shares = Readonly<Record<string, number>>;
@@ -147,5 +147,6 @@ it('a cluster takes so many policies that the largest ones fit one answer', asyn
   for (let i = 0; i < apiBounds.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
   await expect(route(double, { v2: 1 })).rejects.toThrow('one more than the 1000 policies');
   expect(await set(double, { ...largest, service: '0'.padEnd(128, 's') })).toMatchObject({ existed: true });
-  expect(renderListPolicies(await list(double, {})).length).toBeLessThan(apiBounds.pageBytesMax);
+  const response = await responseOf('ListPolicies', { traffic: { listPolicies: () => list(double, {}) } });
+  expect(response.length).toBeLessThan(apiBounds.pageBytesMax);
 });

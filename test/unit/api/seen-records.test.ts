@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseListConfig } from '../../../src/registry/api/config/parse-config.ts';
 import { parseListNamespaces } from '../../../src/registry/api/registry/parse-reads.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
@@ -23,6 +24,7 @@ const operator = { actor: 'cert:op', origin: '127.0.0.1:9' };
 function ruled(...rules: readonly Omit<Rule, 'verbs'>[]): { readonly access: Access; readonly double: ConfigDouble } {
   const nothing = (): void => undefined;
   const access: Access = new Access({
+    permissions,
     state: () => double.replica.state,
     administrators: [operator.actor],
     wallMs: () => 1,

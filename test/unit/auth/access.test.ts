@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { StreamUses } from '../../../src/registry/auth/identity.ts';
 import {
@@ -18,7 +19,7 @@ function setUp(
   driver.raiseLevel(level);
   const nothing = (): void => undefined;
   const options = { administrators: [], isBehind, isRemoved, wallMs: () => 1, onRefused: nothing, onChanged: nothing };
-  const access = new Access({ ...options, state: () => driver.state });
+  const access = new Access({ permissions, ...options, state: () => driver.state });
   const change = (command: AccessCommand): void => {
     driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
   };

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { Credentials } from '../../../src/registry/auth/credentials.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
@@ -27,6 +28,7 @@ it('asks no issuer about a text that is a token of this cluster, and refuses non
   let isBehind = false;
   const nothing = (): void => undefined;
   const access = new Access({
+    permissions,
     state: () => driver.state,
     administrators: [],
     isBehind: () => isBehind,

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
+import { encodeConfigBatch } from '../../../src/registry/api/methods/config.ts';
 import { must } from '../../../src/base/assert.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
-import { renderBatch } from '../../../src/frontends/grpc/render-config.ts';
 import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { ConfigEvents } from '../../../src/frontends/http/config-events.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
@@ -28,7 +28,13 @@ it('a stream of keys has one batch made, and the next one when that is taken', a
   const caller = { actor: 'anonymous', origin: '' };
   const types = apiTypesOf(fileDescriptors());
   const slices = new TimeSlices(new ManualClock());
-  const events = new ConfigEvents({ config: { watch }, renderBatch, slices }, types, request, caller, () => wake());
+  const events = new ConfigEvents(
+    { config: { watch }, renderBatch: encodeConfigBatch, slices },
+    types,
+    request,
+    caller,
+    () => wake(),
+  );
   const next = async (): Promise<string> => {
     const woken = new Promise<void>((resolve) => (wake = resolve));
     expect(await Promise.all([events.take(), events.take()])).toEqual(['', '']);

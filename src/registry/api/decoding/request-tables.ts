@@ -8,8 +8,9 @@ const { filterEndpointsMax } = apiBounds;
 const { operationsMax } = configBounds;
 
 /**
- * The wire format of all requests, by the names of the proto files. Those do not say how many elements a field may
- * have: this stops a request with a million empty elements before it becomes a million objects.
+ * The wire format of all requests, with the maximum count of each repeated field and map. The limits stop a request
+ * with a million empty elements before it becomes a million objects. They are listed by message, since methods share
+ * messages; a missing limit fails to compile.
  */
 export const tables = requestTables({
   BatchRegisterRequest: { items: apiBounds.batchItemsMax },

@@ -5,7 +5,7 @@ import type { GrpcLimits } from '../../../../src/frontends/grpc/limits.ts';
 import { grpcLimits } from '../../../../src/frontends/grpc/limits.ts';
 import type { GrpcObserver } from '../../../../src/frontends/grpc/observer.ts';
 import type { EndableStream, OpenStreams } from '../../../../src/frontends/grpc/open-streams.ts';
-import { type OwnApis, ownServices } from '../../../../src/frontends/grpc/own-services.ts';
+import { type OwnApis, ownServices } from '../../../../src/frontends/grpc/router.ts';
 import type { MemoryConnection } from './memory-connection.ts';
 import type { HostClock } from './pipe.ts';
 import type { ServerStreamWire } from './server-calls.ts';

@@ -1,7 +1,7 @@
 import { ReplicaClusterApi } from '../../../../src/registry/api/cluster/cluster-api.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
 import { GrpcServer } from '../../../../src/frontends/grpc/grpc-server.ts';
-import { ownServices } from '../../../../src/frontends/grpc/own-services.ts';
+import { ownServices } from '../../../../src/frontends/grpc/router.ts';
 import { ReplicaDouble } from '../../doubles/replica-double.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';
 import { RecordingObserver } from '../../doubles/grpc-harness.ts';

@@ -1,0 +1,102 @@
+import type { ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
+import { allMethods, type Method, permissions } from '../../registry/api/methods/all.ts';
+import { encode } from '../../registry/api/methods/encode.ts';
+import type { Apis, BlockingHandling, HandlerContext } from '../../registry/api/methods/method.ts';
+import type { RegistryApi } from '../../registry/api/types.ts';
+import { StreamUses } from '../../registry/auth/identity.ts';
+import { RollcallError } from '../../base/errors.ts';
+import type { BidiMethod } from '../../gen/services.ts';
+import { answerHandler, type AnswerStream } from './answer-stream.ts';
+import { type CallContext, openForCaller } from './call-context.ts';
+import type { GrpcService } from './grpc-service.ts';
+import { KeepAliveCall } from './keep-alive-call.ts';
+import { bytesService } from './method-table.ts';
+import { type EndableStream, OpenStreams } from './open-streams.ts';
+import { SessionStreamCall } from './session-call.ts';
+import { unaryHandler, type UnaryMethod } from './unary-call.ts';
+import { WatchCall } from './watch-call.ts';
+
+/** A service whose use cases are absent is not served. */
+export type OwnApis = Pick<Apis, 'registry'> & Partial<Apis>;
+
+interface Route extends Pick<GrpcService, 'streams' | 'sessions'> {
+  readonly handler: UntypedHandleCall;
+}
+
+type DuplexCall = ServerDuplexStream<Buffer, Buffer>;
+
+/** Routes each method of rollcall.v1 to its entry. */
+export function ownServices(context: CallContext, apis: OwnApis): GrpcService[] {
+  const handlerContext: HandlerContext = {
+    ...(apis as Apis),
+    countUnknownFields: (count) => {
+      if (count > 0) context.observer.unknownFields(count);
+    },
+  };
+  const served = allMethods.filter(({ service }) => apis[service.toLowerCase() as keyof Apis] !== undefined);
+  return served.map((method) => {
+    const { handler, ...open } = route(context, handlerContext, method);
+    const definition = bytesService(`rollcall.v1.${method.service}`, { [method.rpc]: method.shape });
+    return { definition, implementation: { [method.rpc]: handler }, permissions, ...open };
+  });
+}
+
+function route(context: CallContext, apis: HandlerContext, method: Method): Route {
+  if (method.shape === 'bidi') return bidiRoute(context, apis.registry, method.name as BidiMethod);
+  const { name, write } = method;
+  const render = (response: unknown): Uint8Array => encode(write, response);
+  if (method.shape === 'server-stream') {
+    const open = new OpenStreams<AnswerStream>((count) => {
+      if (name === 'ConfigWatch') context.observer.streamsChanged(name, count);
+    });
+    const handler = answerHandler(context, open, method, async function* (request, caller, signal) {
+      for await (const response of method.stream(apis, request, caller, signal)) yield render(response);
+    });
+    return { handler, streams: [open] };
+  }
+  const unary = (run: Run): UntypedHandleCall => unaryHandler(context, { name, run, render });
+  if ('wait' in method) {
+    const waiting = new OpenStreams(() => undefined);
+    return { handler: unary(blocking(apis, method, waiting)), streams: [waiting] };
+  }
+  const { handle } = method;
+  return { handler: unary((request, caller) => handle(apis, request, caller)) };
+}
+
+type Run = UnaryMethod<unknown>['run'];
+
+/** Tracks the call in `waiting`, so that the server can end it like a stream. */
+function blocking(apis: HandlerContext, { wait }: BlockingHandling<unknown>, waiting: OpenStreams): Run {
+  return async (request, identity, call) => {
+    const caller = { ...identity, uses: new StreamUses() };
+    const ended = new AbortController();
+    const waiter = { caller, endWith: (error: RollcallError) => ended.abort(error) };
+    call.on('cancelled', () => ended.abort(new RollcallError('DEADLINE', 'the caller cancelled the request')));
+    waiting.add(waiter);
+    try {
+      return await wait(apis, request, caller, ended.signal);
+    } finally {
+      waiting.remove(waiter);
+    }
+  };
+}
+
+function bidiRoute(context: CallContext, registry: RegistryApi, name: BidiMethod): Route {
+  const serve = <Stream extends EndableStream>(
+    Call: new (call: DuplexCall, registry: RegistryApi, context: CallContext, onClosed: () => void) => Stream,
+  ): { handler: UntypedHandleCall; open: OpenStreams<Stream> } => {
+    const open = new OpenStreams<Stream>((count) => context.observer.streamsChanged(name, count));
+    const handler = (call: DuplexCall): void =>
+      openForCaller(context, call, () => {
+        const stream: Stream = new Call(call, registry, context, () => open.remove(stream));
+        open.add(stream);
+      });
+    return { handler, open };
+  };
+  if (name === 'Session') {
+    const { handler, open } = serve(SessionStreamCall);
+    return { handler, sessions: open };
+  }
+  const { handler, open } = serve<EndableStream>({ KeepAlive: KeepAliveCall, Watch: WatchCall }[name]);
+  return { handler, streams: [open] };
+}
