@@ -1,8 +1,8 @@
 // Assertions stay on in production: a broken invariant must stop the member before it can be acknowledged or stored.
 
 /**
- * A relation that the code relies on does not hold, which is a fault of ours and of nobody's input. It ends the
- * process, except while a request is served: no state is at risk then, so only that request fails.
+ * A broken invariant: a bug in Rollcall, never the result of bad input. It ends the process, except while a request is
+ * served: no state is at risk then, so only that request fails.
  */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
@@ -35,10 +35,7 @@ export function assertSafeInteger(value: number, what: string): void {
   throw new InvariantError(`${what}: is ${printed(value)}, expected a safe integer`);
 }
 
-/**
- * The default branch of a switch over a closed union: the compiler refuses the call while a case is missing, and at run
- * time a value that the types did not foresee stops here.
- */
+/** The default branch of an exhaustive switch: fails to compile if a case is missing, and throws at run time. */
 export function unreachable(value: never): never {
   throw new InvariantError(`unreachable case: ${printed(value)}`);
 }

@@ -2,13 +2,13 @@
 export interface CallFailure {
   readonly what: string;
   readonly next: string;
-  /** Of the error, or its name: for traces. */
+  /** The error's code or name, for traces. */
   readonly code: string;
 }
 
 const otherProtocol = 'register the port with the protocol that it speaks';
 
-/** By the code of the error, or by its name if it has none. The first that matches counts. */
+/** Matched against the error's code, or its name if it has none. The first match wins. */
 const failures: readonly (readonly [RegExp, string, string])[] = [
   [/^(?:ENOTFOUND|EAI_)/, 'its host name is not known here', 'register an address, or a name that callers can look up'],
   [/^ECONNREFUSED/, 'nothing listens at its port', 'compare the registered port with that of the program'],
@@ -42,7 +42,7 @@ const failures: readonly (readonly [RegExp, string, string])[] = [
   ],
 ];
 
-/** Of an error of a socket, of `node:http` or `node:http2`, or of the cause that `fetch` gives. */
+/** Explains an error from a socket, `node:http` or `node:http2`, or the cause of a `fetch` error. */
 export function callFailure(error: unknown): CallFailure {
   const { code, errors, message = '', name } = Object(error) as Partial<AggregateError> & { readonly code?: unknown };
   // A name with several addresses fails with an error for each.

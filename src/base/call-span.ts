@@ -2,10 +2,10 @@ import type { Clock } from './clock.ts';
 
 export type SpanAttributes = Record<string, string | number | string[] | undefined>;
 
-/** What OpenTelemetry calls a context. Only its own functions look into it. */
+/** An opaque OpenTelemetry context. */
 export type TraceContext = object;
 
-/** The part of a span of OpenTelemetry that is used here. */
+/** The subset of an OpenTelemetry span that is used here. */
 export interface OpenSpan {
   spanContext(): { readonly traceId: string };
   isRecording(): boolean;
@@ -15,7 +15,7 @@ export interface OpenSpan {
   end(): void;
 }
 
-/** How spans are made: with the SDK of a program, or with that of a member or gateway. */
+/** Creates spans, using the SDK of the application or of a member or gateway. */
 export interface SpanTools {
   readonly clock: Clock;
   start(name: string, options: { kind: number; startTime?: number }, parent: TraceContext): OpenSpan;
@@ -23,11 +23,11 @@ export interface SpanTools {
   inject(context: TraceContext, headers: Record<string, string>): void;
 }
 
-/** As OpenTelemetry numbers them. */
+/** OpenTelemetry's SpanKind values. */
 export const spanKinds = { internal: 0, server: 1, client: 2 } as const;
 const errorStatus = { code: 2 };
 
-/** A call that a member or gateway has taken. */
+/** An incoming call to a member or gateway. */
 export interface TakenCall {
   readonly name: string;
   /** The headers of W3C Trace Context. */
@@ -47,7 +47,7 @@ export interface SpanSource {
 
 const knownMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH']);
 
-/** Callers can invent methods without end. */
+/** Limits cardinality, since callers can send arbitrary methods. */
 export function tracedMethod(method: string): string {
   return knownMethods.has(method) ? method : '_OTHER';
 }
@@ -64,7 +64,7 @@ export class CallSpan {
   readonly #context: TraceContext;
   readonly #kind: number;
 
-  /** @param options With the time at which the call has begun, Unix ms; default: now. */
+  /** @param options `startTime` is in Unix ms; default: now. */
   constructor(tools: SpanTools, name: string, options: { kind: number; startTime?: number }, parent: TraceContext) {
     this.#tools = tools;
     this.#kind = options.kind;
@@ -77,12 +77,12 @@ export class CallSpan {
     return this.#span.spanContext().traceId;
   }
 
-  /** The time by which `child` can begin a span in the past. */
+  /** A timestamp to pass to `child` later, to backdate its span. */
   nowMs(): number {
     return this.#tools.clock.wallMs();
   }
 
-  /** The headers by which the next program continues the trace; none if there is no trace. */
+  /** Headers that propagate the trace; empty if there is no trace. */
   headers(): Record<string, string> {
     const headers = {};
     this.#tools.inject(this.#context, headers);
@@ -103,7 +103,7 @@ export class CallSpan {
     this.#span.updateName(name);
   }
 
-  /** A part of this call. Undefined if the call is not recorded. */
+  /** A child span. Undefined if the call is not recorded. */
   child(name: string, startTime?: number): CallSpan | undefined {
     if (!this.isRecording) return undefined;
     const options = { kind: spanKinds.internal, ...(startTime !== undefined && { startTime }) };

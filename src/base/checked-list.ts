@@ -1,15 +1,15 @@
 import * as z from 'zod';
 
 interface ListChecks {
-  /** What to write where there is no list. */
+  /** Error message for a value that is not a list. */
   readonly other: string;
-  /** What is wrong with an empty one; absent: it may be empty. */
+  /** Error message for an empty list; absent: it may be empty. */
   readonly empty?: string;
   readonly max: number;
   readonly tooMany: string;
 }
 
-/** A list whose elements are counted only where it is one: a text has a length as well. */
+/** A list schema whose length checks run only on arrays, since strings have a length too. */
 export function listOf<T extends z.ZodType>(element: T, { other, empty, max, tooMany }: ListChecks) {
   const when = ({ value }: { readonly value: unknown }): boolean => Array.isArray(value);
   return z

@@ -3,7 +3,7 @@ export const timerMsMax = 2 ** 31 - 1;
 
 /** A timer that is running, or has fired or been cancelled. */
 export interface Timer {
-  /** The callback will not run any more. Without effect after it ran, or when called twice. */
+  /** Prevents the callback from running. A no-op if it already ran or was cancelled. */
   cancel(): void;
 }
 
@@ -14,8 +14,8 @@ export interface TimerOptions {
 }
 
 /**
- * Time, and what happens later. Handed to whoever needs it, so that tests and the simulator can own it. Callbacks run
- * on the thread of the caller, never inside the call that set them; what they throw is not caught here.
+ * Time and timers, injected so that tests and the simulator can control them. Callbacks run on the caller's thread,
+ * never synchronously; their exceptions are not caught here.
  */
 export interface Clock {
   /** Milliseconds since 1970, for people and for time stamps: it may jump, also backwards. */
@@ -33,7 +33,7 @@ export interface Clock {
 
   /**
    * Runs `callback` once, after the sockets of this turn of the event loop have been read. After a stall, due timers
-   * run before the sockets: what must know of messages that arrived meanwhile asks here from its timer.
+   * run before the sockets: a timer that must see the messages that arrived meanwhile should call this.
    */
   nextTurn(callback: () => void): Timer;
 }

@@ -1,11 +1,11 @@
 import { must } from './assert.ts';
 import type { Clock, Timer } from './clock.ts';
 
-/** Something that becomes due again and again. */
+/** A recurring entry of the timing wheel. */
 export interface DueEntry {
-  /** By the clock's monotonic time. It may move on at any time; to bring it forward, remove the entry and add it. */
+  /** Monotonic time. It may be postponed at any time; to bring it forward, remove the entry and add it again. */
   readonly dueMs: number;
-  /** Where it stands in the wheel; the wheel's own. */
+  /** Managed by the wheel. */
   slot: number | undefined;
 }
 
@@ -25,7 +25,7 @@ export class DueWheel<E extends DueEntry> {
   #size = 0;
   #timer: Timer | undefined;
   #nextSlot = 0;
-  /** Where the timer leads. */
+  /** The slot that the timer is set for. */
   #armedSlot = 0;
 
   constructor(clock: Clock, due: (entry: E) => boolean) {
@@ -83,7 +83,7 @@ export class DueWheel<E extends DueEntry> {
     const nowMs = this.#clock.monotonicMs();
     const lastSlot = Math.floor(nowMs / tickMs);
     let count = 0;
-    // Slots that were passed without a timer are empty: it would have led to them.
+    // Skipped slots are empty: otherwise the timer would have been set for them.
     this.#nextSlot = Math.max(this.#nextSlot, Math.min(lastSlot, this.#firstSlot()));
     while (this.#nextSlot <= lastSlot && count < duePerTickMax) {
       const entries = this.#slots.get(this.#nextSlot);
@@ -98,7 +98,7 @@ export class DueWheel<E extends DueEntry> {
           count++;
           if (!this.#due(entry)) continue;
         }
-        // It is due later than this walk reaches, so it is not met again.
+        // Its new slot is beyond this loop's range, so it is not visited again.
         this.#place(entry);
       }
     }
@@ -106,7 +106,7 @@ export class DueWheel<E extends DueEntry> {
     else this.#timer = undefined;
   }
 
-  /** The earliest slot with entries. They are as few as the longest time ahead has ticks. */
+  /** The earliest non-empty slot. The scan is short: at most one slot per tick of the longest delay. */
   #firstSlot(): number {
     let first = Number.MAX_SAFE_INTEGER;
     for (const slot of this.#slots.keys()) if (slot < first) first = slot;

@@ -38,7 +38,7 @@ export const reasonCodes = {
   SUPERSEDED: 'FAILED_PRECONDITION',
   /** The condition `if_modify_revision` was not met: read the instance again and retry. */
   CHANGED_MEANWHILE: 'ABORTED',
-  /** Another lease has the lock. */
+  /** Another lease holds the lock. */
   LOCKED: 'FAILED_PRECONDITION',
   /** The same request id was used for another request. */
   REQUEST_ID_REUSED: 'FAILED_PRECONDITION',
@@ -50,9 +50,9 @@ export const reasonCodes = {
   OVERLOADED: 'RESOURCE_EXHAUSTED',
   /** The certificate or token is missing, has expired, was revoked or is wrong. */
   UNAUTHENTICATED: 'UNAUTHENTICATED',
-  /** The caller is known, and lacks the right to do this. */
+  /** The caller is authenticated, but lacks the permission. */
   PERMISSION_DENIED: 'PERMISSION_DENIED',
-  /** Rights or credentials of the caller have changed: call again, or open the stream again. */
+  /** The caller's permissions or credentials have changed: retry the call, or reopen the stream. */
   RIGHTS_CHANGED: 'UNAVAILABLE',
   /** There is no known leader or no quorum; nothing was proposed. */
   NO_LEADER: 'UNAVAILABLE',
@@ -66,11 +66,11 @@ export const reasonCodes = {
   REMOTE_UNAVAILABLE: 'UNAVAILABLE',
   /** The state of the member differs from that of the majority, so it serves nothing. */
   MEMBER_FENCED: 'UNAVAILABLE',
-  /** The change of the members is not possible. The fact `problem` gives the cause. */
+  /** The membership change is not possible. The fact `problem` gives the cause. */
   MEMBERSHIP_REFUSED: 'FAILED_PRECONDITION',
-  /** After the change, fewer than a majority of the voters would answer. `force` removes or replaces anyway. */
+  /** After the change, fewer than a majority of the voters would respond. `force` removes or replaces anyway. */
   QUORUM_AT_RISK: 'FAILED_PRECONDITION',
-  /** Another change of the members is in progress. */
+  /** Another membership change is in progress. */
   CHANGE_UNDER_WAY: 'UNAVAILABLE',
   /** The other member did not take over within an election timeout; the old leader still leads. */
   TRANSFER_FAILED: 'UNAVAILABLE',
@@ -89,7 +89,7 @@ export function isReason(text: string): text is Reason {
 }
 
 export interface RollcallErrorOptions {
-  /** Path of the wrong field as in the proto file, e.g. `instance.endpoints[2].port`. */
+  /** Path of the invalid field as in the proto file, e.g. `instance.endpoints[2].port`. */
   readonly field?: string;
   /** How long to wait before a retry. Absent: the same call would fail again. */
   readonly retryAfterMs?: number;
@@ -121,7 +121,7 @@ export class RollcallError extends Error {
   }
 }
 
-/** What a caller gets for a bug in the member. The details are only in the log. */
+/** The error that a caller gets for a bug in the member. The details are only in the log. */
 export function internalError(): RollcallError {
   return new RollcallError('INTERNAL', 'internal error; see the log of this member, or try another one');
 }
@@ -132,14 +132,14 @@ export function invalidField(field: string, problem: string): RollcallError {
 }
 
 /**
- * A write, sync or read of the disk failed, or what was read is damaged. Nothing may be acknowledged after it: the
+ * A write, sync or read of the disk failed, or the data read is corrupt. Nothing may be acknowledged after it: the
  * process ends with this message. A failed sync is never retried, since the system may have dropped the data.
  */
 export class StorageError extends Error {
   override readonly name = 'StorageError';
   readonly kind: 'io' | 'damaged' | 'refused';
   readonly file: string;
-  /** Byte offset of the damage, if known. */
+  /** Byte offset of the corruption, if known. */
   readonly offset: number | undefined;
 
   constructor(

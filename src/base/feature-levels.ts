@@ -1,34 +1,34 @@
 import { StorageError } from './errors.ts';
 
 /*
- * Members of two versions write one log. Whatever a build writes that the builds before it cannot read has a feature
- * level: a number that stands in the replicated state, is raised by an entry of the log once every member has said that
- * it supports it, and never falls. Formats of the first release are level 1.
+ * During an upgrade, two versions share one log. Any format that older builds cannot read has a feature level. The
+ * cluster's level is part of the replicated state, is raised by a log entry once every member has reported support, and
+ * never decreases. The formats of the first release are level 1.
  *
- * A new command, field or entry: give it a line in `featureLevels` with the next level that was not released yet, raise
- * `supportedLevels.max` to it, and write it only where `levelAllows` says so. What is read is known by its own format
- * number, whatever the level is: entries from before the level was raised stay in the log.
+ * For a new command, field or entry: add it to `featureLevels` with the next unreleased level, raise
+ * `supportedLevels.max` to match, and write it only if `levelAllows` returns true. Readers use a record's own format
+ * number, not the level, because entries from lower levels stay in the log.
  */
 
-/** Levels that a build can work with, both included. */
+/** The inclusive range of levels that a build supports. */
 export interface LevelRange {
   readonly min: number;
   readonly max: number;
 }
 
-/** The level from which on each may be written. */
+/** The lowest level at which each feature may be written. */
 export const featureLevels = {
-  /** The entry of a membership says who has ordered it, from where and why; so does the order on its way there. */
+  /** Membership entries and forwarded admin operations record who requested the change, from where and why. */
   'membership-cause': 2,
-  /** The stored result of a refused command has facts, and no text that is made from them. */
+  /** The stored result of a rejected command has structured facts instead of a formatted message. */
   'refusal-facts': 3,
-  /** An update may ask for the revision of the last change. */
+  /** An update may be conditional on the modify revision. */
   'update-condition': 4,
-  /** The status of an instance may be set by itself. */
+  /** There is a command that sets only the status of an instance. */
   'set-status': 4,
-  /** Ids of leases begin at a number drawn at random, so that those of another cluster mean nothing here. */
+  /** Lease ids start at a random number, so that ids from another cluster are not valid here. */
   'lease-ids-drawn': 4,
-  /** A registration says what was asked beside what a member has chosen. */
+  /** A registration records both the requested values and those that the member chose. */
   'register-chosen': 4,
   /** There are rules, roles and tokens, and a command may name the revision of the rules that allowed it. */
   'access-rules': 5,
@@ -36,23 +36,23 @@ export const featureLevels = {
   'lease-owner': 5,
   /** The history says who has made a change, when, from where and why. */
   'change-cause': 5,
-  /** A leader lets a member that has lost its directory take its former place, and looks whether that is silent. */
+  /** A member that lost its data directory may replace its former entry, once the leader finds that silent. */
   rejoin: 5,
-  /** Instances have a condition: what checks and operators say of them. */
+  /** Instances have a condition: their check failure and drain. */
   callable: 6,
   /** There are keys with values, locks, and rules about both. */
   configuration: 7,
   /** A name may have several tokens, so that a renewed one is the same identity. */
   'token-renewal': 8,
-  /** One revision moves a limited number of bytes when a lease ends or a drain is marked; the rest goes in the next. */
+  /** Ending a lease or marking a drain changes a limited number of bytes per revision. */
   'revision-bytes': 8,
-  /** A drain without an end that is ordered again keeps its time, so that no instance changes. */
+  /** Repeating a drain that has no expiry keeps its timestamp, so that no instance changes. */
   'drain-repeated': 8,
   /** The state says at which revision it was restored. */
   restored: 8,
-  /** Instances may have several checks, and checks may say method, headers, body and port. */
+  /** Instances may have several checks, and checks may specify method, headers, body and port. */
   'several-checks': 8,
-  /** A member whose disk is nearly full tells the leader. */
+  /** A member whose disk is nearly full notifies the leader. */
   'disk-report': 8,
   /** Sessions may hold keys, and a change of keys may read and compare in order. */
   'key-sessions': 8,
@@ -60,7 +60,7 @@ export const featureLevels = {
   'service-underscore': 8,
   /** The first endpoint of an instance may have the port 0, which nobody may call. */
   'no-port': 8,
-  /** There are policies and other clusters, instances have the mark of a route, and watchers say if they obey it. */
+  /** Adds policies, remote clusters and route marks on instances; watchers report whether they obey routes. */
   policies: 8,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
@@ -73,13 +73,13 @@ export type Feature = keyof typeof featureLevels;
 /** From this level on there may be tables beside the instances, and revisions that change no instance. */
 export const tablesLevel = 5;
 
-/** Of a cluster whose log says nothing of it. */
+/** The level of a cluster whose log records none. */
 export const firstLevel = 1;
 
-/** Of this build. */
+/** The levels that this build supports. */
 export const supportedLevels: LevelRange = { min: firstLevel, max: 9 };
 
-/** The one gate through which everything goes that an older build could not read. @param level Of the cluster. */
+/** The single gate for writing anything that an older build could not read. @param level The cluster's level. */
 export function levelAllows(level: number, feature: Feature): boolean {
   return level >= featureLevels[feature];
 }
@@ -90,7 +90,7 @@ export function commonLevel(ranges: readonly LevelRange[]): number | undefined {
   return ranges.every(({ min }) => min <= level) ? level : undefined;
 }
 
-/** What is wrong with a build of this range in a cluster of this level, and what to do; undefined: nothing. */
+/** Explains why a build cannot run at the cluster's level, and what to do; undefined if it can. */
 export function levelProblem(level: number, { min, max }: LevelRange, build = 'this version'): string | undefined {
   if (level >= min && level <= max) return undefined;
   const supported = min === max ? `level ${max} alone` : `levels ${min} to ${max}`;
@@ -100,7 +100,7 @@ export function levelProblem(level: number, { min, max }: LevelRange, build = 't
 }
 
 /**
- * Refuses what this build cannot read, before anything of it is.
+ * Rejects data of an unsupported level before any of it is read.
  *
  * @param file Where the level was found.
  * @throws StorageError 'refused' naming both levels and what to do.

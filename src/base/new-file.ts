@@ -4,12 +4,12 @@ import { dirname } from 'node:path';
 
 /** Only the user may read it. */
 const mode = 0o600;
-/** A large file reaches the disk bit by bit: one long sync at its end would hold up those of other programs. */
+/** Large files are synced incrementally: one long fsync at the end would stall those of other programs. */
 const syncBytes = 8 * 1024 * 1024;
-/** The file system knows no hard links. */
+/** Error codes of file systems without hard links. */
 const noLinks: ReadonlySet<string> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']);
 
-/** A file that gets its name once it is complete and on the disk. Errors name its path. */
+/** Writes a file atomically: it gets its final name once it is complete and synced. Errors include its path. */
 export class NewFile {
   readonly #path: string;
   readonly #temporary: string;
@@ -23,13 +23,13 @@ export class NewFile {
     this.#handle = handle;
   }
 
-  /** @param temporary Its name until then: in the same directory, and of nobody else. */
+  /** @param temporary A unique temporary path in the same directory. */
   static async open(path: string, temporary: string): Promise<NewFile> {
     const handle = await about(path, open(temporary, 'wx', mode));
     return new NewFile(path, temporary, handle);
   }
 
-  /** Written until now. */
+  /** Bytes written so far. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -45,7 +45,7 @@ export class NewFile {
   /**
    * Gives the file its name. Durable when it resolves.
    *
-   * @param replaces It may take the place of another file. Otherwise it rejects with EEXIST.
+   * @param replaces Whether to overwrite an existing file. Otherwise it rejects with EEXIST.
    */
   async finish(replaces: boolean): Promise<void> {
     await about(this.#path, this.#handle.sync());
@@ -59,7 +59,7 @@ export class NewFile {
     }
   }
 
-  /** Leaves nothing behind, unless the file has its name. May be called at any time, and twice. */
+  /** Removes the temporary file, but not a finished one. Idempotent, and safe at any time. */
   async discard(): Promise<void> {
     await this.#handle.close();
     await rm(this.#temporary, { force: true });
@@ -77,7 +77,7 @@ export class NewFile {
   }
 }
 
-/** A full disk is reported without a path. */
+/** Adds the path to errors, since ENOSPC has none. */
 async function about<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;

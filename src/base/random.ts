@@ -1,11 +1,8 @@
 import { assert } from './assert.ts';
 
-/**
- * A source of random numbers, handed to whoever needs one. Each draw has a name, a constant of the code that says what
- * it decides (`election-timeout`).
- */
+/** An injected source of random numbers. Each draw has a constant name that states its purpose (`election-timeout`). */
 export interface Random {
-  /** A uniform integer of [0, limitExclusive); the limit is an integer of [1, 2^53). */
+  /** A uniform integer in [0, limitExclusive); the limit is an integer in [1, 2^53). */
   below(name: string, limitExclusive: number): number;
 
   /** `length` uniform bytes, in a new array that the caller owns. */
@@ -47,7 +44,7 @@ export function uniformBytes(length: number, nextWord: () => number): Uint8Array
   return bytes;
 }
 
-/** The same items in an order that is drawn, each as likely as any other. */
+/** Returns a uniformly shuffled copy. */
 export function shuffled<T>(items: readonly T[], random: Random, name: string): T[] {
   const left = [...items];
   const order: T[] = [];
@@ -56,8 +53,8 @@ export function shuffled<T>(items: readonly T[], random: Random, name: string): 
 }
 
 /**
- * Reproducible randomness: the same seed gives the same draws. Every name has a sequence of its own, so that one more
- * draw of one name moves no draw of another, and a replay stays close to the run it came from. Not for secrets.
+ * Reproducible randomness: the same seed gives the same draws. Each name has its own sequence, so an extra draw under
+ * one name does not shift the others, and a replay stays close to the original run. Not for secrets.
  */
 export class SeededRandom implements Random {
   readonly #seed: number;
@@ -126,7 +123,7 @@ function rotatedLeft(word: number, bits: number): number {
   return (word << bits) | (word >>> (32 - bits));
 }
 
-/** Spreads seed and name over four words, so that neighbouring seeds and like names have nothing in common. */
+/** Spreads seed and name over four words, so that neighbouring seeds and similar names are uncorrelated. */
 function seedWords(seed: number, name: string): FourWords {
   let state = mixed(seed % wordRange) ^ mixed(Math.floor(seed / wordRange) + 0x9e3779b9);
   for (let i = 0; i < name.length; i++) state = mixed(state ^ (name.charCodeAt(i) + Math.imul(i, 0x01000193)));
@@ -138,7 +135,7 @@ function seedWords(seed: number, name: string): FourWords {
   return [word(), word(), word(), word() | 1];
 }
 
-/** A bijection of 32-bit words after which each bit depends on all (the finisher of MurmurHash3). */
+/** A bijection of 32-bit words after which each bit depends on all (the finalizer of MurmurHash3). */
 export function mixed(word: number): number {
   let bits = word | 0;
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);

@@ -1,6 +1,6 @@
-/** The part that an instance has in the route of its service: rollcall.v1.RouteMark. */
+/** An instance's share in the route of its service: rollcall.v1.RouteMark. */
 export interface RouteMark {
-  /** Of all calls to the service: for its version if that is named, and otherwise for all unnamed versions together. */
+  /** Percentage of the service's calls for this version if it is named, otherwise for all unnamed versions. */
   readonly percent: number;
   readonly named: boolean;
 }
@@ -15,7 +15,7 @@ export interface Routed {
 export interface RoutePart<Instance> {
   /** '': the versions that the route does not name. */
   readonly version: string;
-  /** Absent: this one. */
+  /** Absent: the local cluster. */
   readonly cluster?: string;
   /** The shares of all parts add up to 1. 0: only called if there is no other instance. */
   readonly share: number;
@@ -49,7 +49,7 @@ export function routeParts<Instance extends Routed>(instances: readonly Instance
     .sort((a, b) => (b.version === '' || (a.version !== '' && a.version < b.version) ? -1 : 1));
 }
 
-/** The part at `roll`, a number of [0, 1); undefined if none has a share. */
+/** The part at `roll`, a number in [0, 1); undefined if none has a share. */
 export function partAt<Part extends { readonly share: number }>(
   parts: readonly Part[],
   roll: number,

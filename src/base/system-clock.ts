@@ -16,7 +16,7 @@ export class SystemClock implements Clock {
 
   setTimer(ms: number, callback: () => void, options: TimerOptions = {}): Timer {
     assert(ms >= 0 && ms <= timerMsMax, () => `timer of ${ms} ms, expected 0 to ${timerMsMax}`);
-    // Node counts from the last whole millisecond: the next one above spares most callers a second timer.
+    // Node counts from the last whole millisecond and may fire early; rounding up spares most callers a second timer.
     const timeout = setTimeout(callback, Math.min(Math.floor(ms) + 1, timerMsMax));
     if (options.unref === true) timeout.unref();
     return { cancel: () => clearTimeout(timeout) };

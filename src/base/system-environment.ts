@@ -1,4 +1,4 @@
-/** Of this process; undefined where it is not set, or empty as after `NAME=${UNSET}`. */
+/** Reads an environment variable; undefined if it is unset or empty, as after `NAME=${UNSET}`. */
 export function environmentValue(name: string): string | undefined {
   return process.env[name] || undefined;
 }

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { Pack, packAsset } from './system-pack.ts';
 
-/** Where the files seem to be in the executable. */
+/** The virtual root of the files embedded in the executable. */
 export const executableRoot = '/:rollcall:/';
 
 let pack: Pack | undefined;

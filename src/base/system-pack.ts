@@ -1,9 +1,9 @@
-// The executable holds the files of the package in one asset: a head, an index in JSON, and their bytes.
+// The executable holds the files of the package in one asset: a header, an index in JSON, and their bytes.
 import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
 
 export const packAsset = 'pack';
 
-/** The head says where the pack begins in the executable's file, and how long the index is. */
+/** The header holds the pack's offset in the executable and the length of the index. */
 const numberBytes = 4;
 const headBytes = 2 * numberBytes;
 
@@ -18,7 +18,7 @@ export function packOf(files: readonly (readonly [name: string, content: Buffer]
   return Buffer.concat([head, index, ...files.map(([, content]) => content)]);
 }
 
-/** Completes the head of the pack that lies in `file`. */
+/** Writes the pack's offset within `file` into its header. */
 export function tellPosition(file: string, pack: Buffer): void {
   const position = readFileSync(file).indexOf(pack);
   if (position < 0) throw new Error(`${file} does not hold its pack in one piece`);
@@ -32,7 +32,7 @@ export function tellPosition(file: string, pack: Buffer): void {
 export class Pack {
   readonly #mapped: Buffer;
   readonly #file: string;
-  /** Head and index. */
+  /** Header and index. */
   readonly #front: Buffer;
   readonly #places: readonly Place[];
 
@@ -57,8 +57,8 @@ export class Pack {
   }
 
   /**
-   * Mapped pages would stay in a member's memory, 12 MB of them; a copy is freed. There is none if the file cannot be
-   * read, as without /proc, or if it is another, as when a loader has started the program.
+   * Mapped pages (12 MB) would stay resident, whereas a copy is freed. Returns undefined if the file cannot be read (no
+   * /proc) or is a different one (a loader started the program).
    */
   #copy(start: number, length: number): Buffer | undefined {
     let descriptor: number | undefined;

@@ -6,7 +6,7 @@ import { executableRoot, isInExecutable, readPackageFile } from './system-files.
 
 const sumBytes = 4;
 
-/** What a program's file begins and ends with: put around it here, V8 would copy all of it once more. */
+/** The module wrapper, added at build time: adding it here would make V8 copy the whole source. */
 export const programFrame = {
   begin: '(function (exports, require, module, __filename, __dirname) { ',
   end: '\n})',
@@ -14,16 +14,16 @@ export const programFrame = {
 
 export interface RunningProgram {
   readonly exports: unknown;
-  /** What its cache file is to hold: V8's code of all functions that were called until now. */
+  /** The contents for the cache file: V8's code for all functions called so far. */
   cache(): Buffer;
 }
 
-/** What the build writes for the program in `file`. */
+/** The path of the code cache that the build writes for `file`. */
 export function cacheFileOf(file: string): string {
   return `${file}.cache`;
 }
 
-/** Whether it has written that for the program as it is, and for this Node. */
+/** Whether a code cache exists that matches this source and this Node version. */
 export function hasCache(file: string): boolean {
   return readCache(file, readPackageFile(file)) !== undefined;
 }
@@ -36,7 +36,7 @@ export function runProgram(file: string): RunningProgram {
   const source = readPackageFile(file);
   const cachedData = readCache(file, source);
   const options = cachedData === undefined ? { filename: file } : { filename: file, cachedData };
-  // esbuild writes ASCII alone.
+  // esbuild writes only ASCII.
   const script = new Script(source.toString('latin1'), options);
   const body = script.runInThisContext() as (...values: unknown[]) => void;
   const module = { exports: {} };
@@ -78,7 +78,7 @@ function readCache(file: string, source: Buffer): Buffer | undefined {
   return sumOf(source, code).equals(cache.subarray(0, sumBytes)) ? code : undefined;
 }
 
-/** V8 itself compares its version and flags, but of the source only the length, and does not look for damage. */
+/** V8 checks its version, its flags and the source's length, but detects neither edits nor corruption. */
 function sumOf(source: Buffer, code: Buffer): Buffer {
   const sum = Buffer.alloc(sumBytes);
   sum.writeUInt32BE(crc32(code, crc32(source, crc32(`${process.version} ${process.platform} ${process.arch}`))));

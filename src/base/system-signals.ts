@@ -1,11 +1,11 @@
 import { SystemClock } from './system-clock.ts';
 
-/** A person who insists takes longer. */
+/** A person who repeats a signal on purpose takes longer than this. */
 export const echoMs = 250;
 
 /**
- * Leaves out a SIGTERM or SIGINT that comes right behind the same one. `timeout` signals a process and then its group,
- * and npx passes on what its group has got as well: that is one stop, not the second signal that ends at once.
+ * Drops an immediate duplicate of SIGTERM or SIGINT. `timeout` signals a process and then its group, and npx forwards
+ * signals that its group also received. That is one stop request, not the second signal that forces an exit.
  */
 export function withoutEchoes<S extends string>(
   listener: (signal: S) => void,

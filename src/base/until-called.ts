@@ -1,7 +1,7 @@
 /**
- * Resolves with what the listener is called with. Rejects with the signal's reason.
+ * Resolves with the listener's first value. Rejects with the signal's reason.
  *
- * @param listen Takes the listener, and returns what to call once nobody waits any more.
+ * @param listen Subscribes the listener and returns a function that unsubscribes it.
  */
 export function untilCalled<T>(listen: (listener: (value: T) => void) => () => void, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -13,7 +13,7 @@ export const policies = [
   'weighted-round-robin',
   /** At random, in the same proportion. */
   'random',
-  /** Of two random ones, the one with fewer calls under way. */
+  /** Picks two at random and uses the one with fewer calls in flight. */
   'least-loaded',
   /** Equal keys go to the same instance, unless that has too many calls. */
   'consistent-hash',
@@ -21,9 +21,9 @@ export const policies = [
 
 export interface BalancerOptions {
   readonly policy: Policy;
-  /** The caller's own; '' if unknown. */
+  /** The caller's zone; '' if unknown. */
   readonly zone: string;
-  /** How long the share of a new instance grows, ms; 0: it gets its full share at once. */
+  /** Ramp-up time of a new instance, in ms; 0: it gets its full share at once. */
   readonly slowStartMs: number;
 }
 
@@ -33,17 +33,17 @@ export interface Target {
   /** 0: only called if there is no other. */
   readonly weight: number;
   readonly zone: string;
-  /** Another one means that the instance was started again. */
+  /** Changes when the instance restarts. */
   readonly incarnation?: number;
 }
 
 /** How a call has ended. */
 export interface Outcome {
-  /** The instance was not reached or could not answer, so that other callers should avoid it. */
+  /** The instance was not reached or could not respond, so that other callers should avoid it. */
   readonly failed?: boolean;
-  /** It has answered with an error of its own, such as 500. Only the map counts that. */
+  /** The instance returned an application error, such as 500. Only the service map counts these. */
   readonly erred?: boolean;
-  /** What the server said about its load. */
+  /** The load that the server reported. */
   readonly load?: LoadReport | undefined;
 }
 
@@ -63,11 +63,11 @@ export const balancerBounds = {
   /** An instance is avoided for this time after a failed call, twice as long after each further one. */
   avoidMsMin: 1_000,
   avoidMsMax: 30_000,
-  /** Of its full share, at the beginning. */
+  /** The fraction of its full share that a new instance starts with. */
   slowStartMin: 0.1,
-  /** How often changes of load, and of new instances, count. */
+  /** How often shares are recomputed for load reports and slow start. */
   shareAgeMsMax: 1_000,
-  /** Load that was reported longer ago says nothing. */
+  /** Older load reports are ignored. */
   reportAgeMsMax: 180_000,
 } as const;
 
@@ -79,18 +79,18 @@ export class Balancer<T extends Target> {
   readonly #servers = new Map<string, Server<T>>();
   /** In the order of the last update. */
   #order: Server<T>[] = [];
-  /** Those that get calls now, and how many each. */
+  /** The servers that currently receive calls. */
   #open: Server<T>[] = [];
   #shares: Shares = { sums: new Float64Array(0), areEqual: true };
   #sharesUntilMs = 0;
-  /** Made when a call has a key, until the next update. */
+  /** Built on first use and cached until the next update. */
   #ring: HashRing<Server<T>> | undefined;
   #avoided: readonly T[] = [];
   #nearRegistered = 0;
   #turn = 0;
   #calls = 0;
 
-  /** @param roll A random number of [0, 1). */
+  /** @param roll Returns a random number in [0, 1). */
   constructor(options: BalancerOptions, roll: () => number) {
     this.#options = options;
     this.#roll = roll;
@@ -101,10 +101,10 @@ export class Balancer<T extends Target> {
   /**
    * Replaces the instances to call.
    *
-   * @param nearRegistered How many instances the caller's zone has, those included that cannot be called.
+   * @param nearRegistered How many instances the caller's zone has, including those that are not callable.
    */
   update(targets: readonly T[], nowMs: number, nearRegistered: number = 0): void {
-    // The first ones are as new as this caller, not as their programs.
+    // No slow start for the initial targets: the caller is new, not the instances.
     const startedMs = this.#order.length === 0 ? Number.NEGATIVE_INFINITY : nowMs;
     const ids = new Set(targets.map(({ id }) => id));
     for (const [id, { calls }] of this.#servers) {
@@ -133,7 +133,7 @@ export class Balancer<T extends Target> {
     const picked = policy === 'consistent-hash' ? this.#ofKey(key ?? `${this.#roll()}`, isLeft) : this.#draw();
     if (picked !== undefined && isLeft(picked)) return picked.target;
     const others = this.#open.filter(isLeft);
-    // Those that are avoided are better than none.
+    // An avoided server is better than none.
     const left = others.length > 0 ? others : this.#order.filter(isLeft);
     return left[Math.floor(this.#roll() * left.length)]?.target;
   }
@@ -174,7 +174,7 @@ export class Balancer<T extends Target> {
   #avoid(server: Server<T>, nowMs: number): void {
     const { avoidMsMax, avoidMsMin } = balancerBounds;
     server.avoidedUntilMs = nowMs + Math.min(avoidMsMax, avoidMsMin * 2 ** Math.min(server.failures, 16));
-    // It returns like a new one: few calls then find out whether it works.
+    // The server returns with a slow start, so only a few calls are at risk if it still fails.
     server.startedMs = server.avoidedUntilMs;
     server.failures++;
     this.#sharesUntilMs = nowMs;
@@ -191,7 +191,7 @@ export class Balancer<T extends Target> {
     return this.#open[placeAt(sums, evenRoll(this.#start, this.#turn))];
   }
 
-  /** Judged by the calls under way in proportion to their shares. */
+  /** Compares calls in flight, relative to each server's share. */
   #lessLoaded(one: number, other: number): Server<T> | undefined {
     const { sums } = this.#shares;
     const load = (place: number): number => {
@@ -209,14 +209,14 @@ export class Balancer<T extends Target> {
     return undefined;
   }
 
-  /** Computes the shares anew. */
+  /** Recomputes the shares. */
   #share(nowMs: number): void {
     const open = openServers(this.#order, nowMs);
     const { policy, slowStartMs, zone } = this.#options;
     const { reportAgeMsMax, shareAgeMsMax, slowStartMin } = balancerBounds;
     const capacities = open.map((server) => (nowMs - server.reportedMs < reportAgeMsMax ? server.capacity : undefined));
     const factors = capacityFactors(capacities);
-    // Reports get old, and new instances older.
+    // Shares change over time, as load reports expire and new instances ramp up.
     let isMoving = capacities.some((capacity) => capacity !== undefined);
     const shares = open.map(({ startedMs, target }, i): Share => {
       const grown = slowStartMs === 0 ? 1 : Math.min(1, (nowMs - startedMs) / slowStartMs);

@@ -6,25 +6,25 @@ interface RingNode {
 }
 
 /**
- * Consistent hashing: each node stands at many points of a ring, and a key belongs to the next point. A node that
+ * Consistent hashing: each node has many points on a ring, and a key belongs to the next point. A node that
  * leaves only gives away its own keys. All callers with the same nodes have the same ring.
  */
 export interface HashRing<Node> {
   readonly nodes: readonly {
     readonly node: Node;
-    /** Of all keys, by its weight. */
+    /** The node's fraction of all keys, by weight. */
     readonly share: number;
   }[];
-  /** Sorted: the hash of a point, times `nodesMax`, plus the place of its node. */
+  /** Sorted: the hash of a point, times `nodesMax`, plus the index of its node. */
   readonly points: Float64Array;
 }
 
 /** Points of a node of average weight. More would spread keys more evenly, and take longer after each change. */
 const pointsPerNode = 160;
 const pointsMax = 2 ** 17;
-/** Of a node with a high weight, relative to the average. */
+/** Cap on a node's weight, relative to the average. */
 const weightMax = 10;
-/** Hash and place fit into the 53 bits of a number. */
+/** Hash and index fit into the 53 bits of a number. */
 const nodesMax = 2 ** 21;
 /** 2^32 divided by the golden ratio. It is odd, so the points of a node are all different. */
 const pointStep = 0x9e3779b1;

@@ -1,4 +1,4 @@
-/** What a server says about its load, as in ORCA, the load reports of gRPC and Envoy. */
+/** A server's load report, as in ORCA (used by gRPC and Envoy). */
 export interface LoadReport {
   /** 0: idle, 1: fully used; may be higher. */
   readonly utilization: number;
@@ -10,10 +10,10 @@ export interface LoadReport {
 const factorMax = 10;
 
 /**
- * The calls that a server could take each second, judged by what it does now. Errors count as load, because a server
- * that refuses calls has little to do.
+ * Estimates the calls per second that a server could handle. Errors count as load, because a server that rejects calls
+ * looks idle.
  *
- * @returns Undefined if the report says too little.
+ * @returns Undefined if the report has too little data.
  */
 export function capacityOf({ errorsPerSecond, requestsPerSecond, utilization }: LoadReport): number | undefined {
   // Errors alone say nothing of the load: one error a second would look like a server that is nearly idle.

@@ -1,14 +1,14 @@
-// When a call that failed may go to another instance.
+// Rules for retrying a failed call on another instance.
 
 export const retryBounds = {
   /** Instances that one call may try. */
   attemptsMax: 3,
-  /** How long an instance may take to accept a connection: a host that is gone does not answer at all. */
+  /** Connect timeout: a dead host does not respond at all. */
   connectMsMax: 1_000,
 } as const;
 
 const idempotentMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']);
-/** The instance, or a proxy before it, could not take the call. */
+/** The instance, or a proxy in front of it, could not handle the call. */
 const unavailable = new Set([502, 503, 504]);
 
 /** Repeating the call has the same effect as one call. */
@@ -33,7 +33,7 @@ export class RetryBudget {
     this.#saved = Math.min(savedMax, this.#saved + 1);
   }
 
-  /** Takes one retry, if there is one. */
+  /** Consumes one retry; false if the budget is exhausted. */
   take(): boolean {
     if (this.#saved < price) return false;
     this.#saved -= price;

@@ -8,7 +8,7 @@ import { evenRoll } from './shares.ts';
 export interface TargetPart<T> {
   /** Unique among the parts, and the same from update to update. */
   readonly name: string;
-  /** Undefined: the caller's own. */
+  /** Undefined: the caller's cluster. */
   readonly cluster: string | undefined;
   readonly isGateway: boolean;
   /** 0: only called if there is no other. */
@@ -25,17 +25,17 @@ interface Lane<T extends Target> extends Omit<TargetPart<T>, 'nearRegistered' | 
 /** Keeps the hash that chooses a version apart from the one that chooses an instance. */
 const versionSalt = 0x5bd1e995;
 
-/** Chooses cluster and version of a call first, as fallback and route say, and then an instance. */
+/** Picks a cluster and a version according to the fallback and the route, and then an instance. */
 export class RoutedBalancer<T extends Target> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
   #lanes: readonly Lane<T>[] = [];
   #byTarget = new Map<string, Balancer<T>>();
-  /** Drawn with the first route, so that callers that start together do not all call the new version at once. */
+  /** A random offset, so that callers that start together do not all call the new version at once. */
   #start: number | undefined;
   #turn = 0;
 
-  /** @param roll A random number of [0, 1). */
+  /** @param roll Returns a random number in [0, 1). */
   constructor(options: BalancerOptions, roll: () => number) {
     this.#options = options;
     this.#roll = roll;

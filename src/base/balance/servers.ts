@@ -1,16 +1,16 @@
-/** What a caller knows of an instance. */
+/** A balancer's state for one instance. */
 export interface Server<Target> {
   readonly target: Target;
-  /** Since when it takes calls; later than now while it is avoided. */
+  /** When its slow start begins; in the future while it is avoided. */
   startedMs: number;
-  /** Calls under way. */
+  /** Calls in flight. */
   calls: number;
   /** Times that it was avoided since the last success. */
   failures: number;
   avoidedUntilMs: number;
-  /** It is among those that get calls now. */
+  /** Whether it currently receives calls. */
   isOpen: boolean;
-  /** The calls that it could take each second, as it reported. */
+  /** Calls per second that it could handle, according to its load report. */
   capacity: number | undefined;
   reportedMs: number;
 }

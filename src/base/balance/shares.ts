@@ -1,19 +1,18 @@
-/** What an instance gets of the calls, relative to the others. */
+/** An instance's share of the calls, relative to the others. */
 export interface Share {
   readonly weight: number;
   /** In the zone of the caller. */
   readonly isNear: boolean;
 }
 
-/** Shares that add up, so that one number between 0 and 1 chooses an instance. */
+/** Cumulative shares, so that one number between 0 and 1 chooses an instance. */
 export interface Shares {
-  /** For each instance, the sum of the shares up to and with its own; the last is 1. */
+  /** For each instance, the sum of the shares up to and including its own; the last is 1. */
   readonly sums: Float64Array;
-  /** All of them get the same. */
   readonly areEqual: boolean;
 }
 
-/** A zone that has lost less than this part of its instances takes all calls of its callers. */
+/** Overprovisioning factor of a zone; see `nearPart`. */
 const spareOfZone = 1.4;
 
 /**
@@ -48,7 +47,7 @@ export function sharesOf(shares: readonly Share[], near: number): Shares {
   return { sums, areEqual };
 }
 
-/** The instance at `roll`, a number of [0, 1). */
+/** The index of the instance at `roll`, a number in [0, 1). */
 export function placeAt(sums: Float64Array, roll: number): number {
   let [low, high] = [0, sums.length - 1];
   while (low < high) {
@@ -62,8 +61,8 @@ export function placeAt(sums: Float64Array, roll: number): number {
 const goldenRatio = 0.618033988749895;
 
 /**
- * The number of [0, 1) for the call `turn`. Any run of turns covers the range evenly, so each instance gets its share
- * in few turns, and not in a row.
+ * A low-discrepancy sequence in [0, 1). Any run of turns covers the range evenly, so each instance gets its share
+ * within a few turns, interleaved with the others.
  */
 export function evenRoll(start: number, turn: number): number {
   return (start + turn * goldenRatio) % 1;

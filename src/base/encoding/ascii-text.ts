@@ -1,11 +1,11 @@
 /** Most names, tags and zones are shorter. */
 export const rememberedBytesMax = 24;
-/** By the hash of their bytes. Of two texts with one hash, the later one stays. */
+/** String cache, indexed by hash. On a collision, the later string wins. */
 const remembered = Array.from({ length: 4_096 }, () => '');
 
 /**
- * The text of these bytes; undefined unless they are ASCII. Most short texts recur, and to compare one costs less than
- * the call into Node.js that makes a string.
+ * Decodes ASCII; undefined for other bytes. Most short strings recur, and comparing with a cached one is cheaper than
+ * the call into Node.js that creates a string.
  */
 export function asciiText(bytes: Uint8Array, start: number, end: number): string | undefined {
   for (let at = start; at < end; at += 1) if ((bytes[at] as number) >= 0x80) return undefined;

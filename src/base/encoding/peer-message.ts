@@ -3,16 +3,16 @@ import { encoded, type Shape } from './record-shape.ts';
 import { decodeStrictly } from './strict-decode.ts';
 import { WireError } from './wire-reader.ts';
 
-/** A question or an answer between members. */
+/** Codec for a request or response between members. */
 export interface PeerMessage<T> {
   encode(value: T): Uint8Array;
   /** Throws WireError for anything that `encode` does not write. */
   decode(bytes: Uint8Array): T;
-  /** An answer, if there is one and this version can read it. */
+  /** Decodes a response; undefined if it is missing or this version cannot read it. */
   answerIn(bytes: Uint8Array | undefined): T | undefined;
 }
 
-/** The message that a shape describes. Wrong bytes of another member are never a broken invariant of this one. */
+/** Builds the codec for a shape. Malformed bytes from a peer throw WireError, never InvariantError. */
 export function peerMessage<T>(what: string, shape: Shape<T>): PeerMessage<T> {
   const decode = (bytes: Uint8Array): T => {
     try {

@@ -1,15 +1,15 @@
 import type { WireReader } from './wire-reader.ts';
 import type { WireWriter } from './wire-writer.ts';
 
-/** One field of a protobuf message of ours: one description writes it and reads it. */
+/** Codec for one field of an internal protobuf message. */
 export interface ProtoField<T> {
   readonly number: number;
-  /** What a missing field stands for. Undefined: the property is left out, or is a list. */
+  /** The default value. Undefined: the property is left out, or is a list. */
   readonly absent: T | undefined;
-  /** Missing, it is an empty list of its own. */
+  /** The default value is a fresh empty list. */
   readonly isList?: true;
   write(writer: WireWriter, value: T): void;
-  /** @param before What was read of this field until now: a list grows, of anything else the last value counts. */
+  /** @param before The value read so far: a list is appended to; otherwise the last value wins. */
   read(reader: WireReader, before: T): T;
 }
 
@@ -20,7 +20,7 @@ export interface ProtoMessage<T> {
   read(reader: WireReader): T;
 }
 
-/** @param check Throws WireError for a message that cannot be; the reader is at its end. */
+/** @param check Throws WireError for an invalid message; the reader is at its end. */
 export function protoMessage<T extends object>(
   fields: { readonly [Name in keyof T]-?: ProtoField<T[Name]> },
   check?: (value: T, reader: WireReader) => void,
@@ -50,7 +50,7 @@ export function protoMessage<T extends object>(
   };
 }
 
-/** @param absent What a missing number stands for. */
+/** @param absent The default value. */
 export function uint(number: number, absent = 0): ProtoField<number> {
   return {
     number,
@@ -79,7 +79,7 @@ export function mark(number: number): ProtoField<true | undefined> {
   };
 }
 
-/** @param read Checks the text too. */
+/** @param read May also validate the string. */
 export function string(number: number, read = (reader: WireReader): string => reader.string()): ProtoField<string> {
   return { number, absent: '', write: (writer, value) => void writer.string(number, value), read };
 }
@@ -91,7 +91,7 @@ export function bytes(number: number, read: (reader: WireReader) => Uint8Array):
   return { number, absent: noBytes, write: (writer, value) => void writer.bytes(number, value), read };
 }
 
-/** @param check Throws WireError for a list that is too long; the reader is behind its last element. */
+/** @param check Throws WireError for a list that is too long; the reader is past its last element. */
 export function list<T>(
   number: number,
   message: ProtoMessage<T>,

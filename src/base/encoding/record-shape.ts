@@ -3,9 +3,9 @@ import { readChoice, readFlag } from './strict-decode.ts';
 import type { WireReader } from './wire-reader.ts';
 import { WireWriter } from './wire-writer.ts';
 
-/** How a value stands in a record of ours: one description writes it, reads it and checks it. */
+/** Codec for a value in an internal record: writes, reads and validates it. */
 export interface Shape<T> {
-  /** Throws InvariantError where no record can hold the value. */
+  /** Throws InvariantError if the value cannot be encoded. */
   write(writer: WireWriter, value: T): void;
   /** Throws InvariantError or WireError for anything that `write` does not write. */
   read(reader: WireReader): T;
@@ -13,7 +13,7 @@ export interface Shape<T> {
 
 const writer = new WireWriter();
 
-/** The value as bytes of its own. Not to be called by a shape: all share one writer. */
+/** Encodes the value into a new array. Not reentrant: all calls share one writer, so shapes must not call it. */
 export function encoded<T>(shape: Pick<Shape<T>, 'write'>, value: T): Uint8Array {
   writer.reset();
   shape.write(writer, value);
@@ -35,19 +35,19 @@ export const flag: Shape<boolean> = {
   read: readFlag,
 };
 
-/** With its length before it. */
+/** A length-prefixed string. */
 export const text: Shape<string> = {
   write: (writer, value) => void writer.sizedString(value),
   read: (reader) => reader.sizedString(),
 };
 
-/** With their length before them. What is read shares the memory of the input. */
+/** Length-prefixed bytes. The result of `read` shares memory with the input. */
 export const bytes: Shape<Uint8Array> = {
   write: (writer, value) => void writer.sized(value),
   read: (reader) => reader.sized(),
 };
 
-/** One of these words, by its place: append only. */
+/** An enum, stored as its index in `words`, so that list is append-only. */
 export function word<const Word extends string>(words: readonly Word[], what: string): Shape<Word> {
   return {
     write: (writer, value) => void writer.byte(words.indexOf(value)),
@@ -55,7 +55,7 @@ export function word<const Word extends string>(words: readonly Word[], what: st
   };
 }
 
-/** @param check Throws for a value that cannot be. It looks at what is written and at what is read. */
+/** @param check Throws for an invalid value. Runs on both write and read. */
 export function checked<T>(shape: Shape<T>, check: (value: T) => void): Shape<T> {
   return {
     write: (writer, value) => {
@@ -70,7 +70,7 @@ export function checked<T>(shape: Shape<T>, check: (value: T) => void): Shape<T>
   };
 }
 
-/** Fields one after the other, in the order in which they are named here: it is on disk. */
+/** Consecutive fields in declaration order, which is part of the disk format. */
 export function fields<T extends object>(shapes: { readonly [Name in keyof T]-?: Shape<T[Name]> }): Shape<T> {
   const entries = Object.entries(shapes) as [keyof T, Shape<T[keyof T]>][];
   return {
@@ -85,7 +85,7 @@ export function fields<T extends object>(shapes: { readonly [Name in keyof T]-?:
   };
 }
 
-/** Their number, then each. */
+/** A list, prefixed by its length. */
 export function listOf<T>(shape: Shape<T>, countMax: number): Shape<readonly T[]> {
   const check = (count: number): void => assert(count <= countMax, () => `a list of ${count}, at most ${countMax}`);
   return {
@@ -106,7 +106,7 @@ export function listOf<T>(shape: Shape<T>, countMax: number): Shape<readonly T[]
 
 type FieldsOf<T extends { readonly kind: string }, Kind> = Omit<Extract<T, { readonly kind: Kind }>, 'kind'>;
 
-/** One of several kinds, by a number that is its place here: append only. Behind it are the fields of the kind. */
+/** A tagged union: the kind's index in `shapes` (which is append-only), followed by its fields. */
 export function variant<T extends { readonly kind: string }>(
   what: string,
   shapes: { readonly [Kind in T['kind']]: Shape<FieldsOf<T, Kind>> },

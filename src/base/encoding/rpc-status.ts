@@ -1,7 +1,7 @@
 import { type Reason, reasonCodes, type RollcallError, type StatusCode } from '../errors.ts';
 import { WireWriter } from './wire-writer.ts';
 
-/** As google.rpc.Code numbers them. */
+/** The values of google.rpc.Code. */
 const codeNumbers = {
   CANCELLED: 1,
   INVALID_ARGUMENT: 3,
@@ -24,10 +24,10 @@ const typeUrl = 'type.googleapis.com/google.rpc.';
 const factUnitsMax = 256;
 const factsMax = 16;
 
-/** What of an error its status says. */
+/** The fields of an error that go into its status. */
 type StatusFacts = Pick<RollcallError, 'code' | 'reason' | 'facts' | 'field' | 'retryAfterMs'>;
 
-/** For what was refused with a reason and no more. */
+/** The status of a rejection that has only a reason. */
 export function statusFactsOf(reason: Reason): StatusFacts {
   return { code: reasonCodes[reason], reason, facts: {}, field: undefined, retryAfterMs: undefined };
 }
@@ -36,7 +36,7 @@ export function statusFactsOf(reason: Reason): StatusFacts {
  * An error as an encoded google.rpc.Status, with ErrorInfo (reason, domain, facts), RetryInfo where retrying makes
  * sense, and BadRequest where a field is to blame.
  *
- * @param message As `shortened` gives it.
+ * @param message A result of `shortened`.
  */
 export function encodeRpcStatus(error: StatusFacts, message: string): Uint8Array {
   const writer = new WireWriter();
@@ -72,7 +72,7 @@ function writeRetryInfo(writer: WireWriter, ms: number): void {
   writer.endMessage();
 }
 
-/** A text that can be sent, of at most so many UTF-16 units. */
+/** Truncates to `unitsMax` UTF-16 units and replaces lone surrogates. */
 export function shortened(text: string, unitsMax: number): string {
   return wellFormed(text.length <= unitsMax ? text : `${text.slice(0, unitsMax - 3)}...`);
 }

@@ -10,7 +10,7 @@ export function sha256Head(bytes: Uint8Array, into: Uint32Array): void {
   write(hash('sha256', bytes, 'binary'), into);
 }
 
-/** The same of two parts, for long ones that are not worth a copy. */
+/** Like `sha256Head`, but hashes two buffers without the cost of concatenating them. */
 export function sha256HeadOf(head: Uint8Array, rest: Uint8Array, into: Uint32Array): void {
   write(createHash('sha256').update(head).update(rest).digest('binary'), into);
 }

@@ -2,8 +2,8 @@ import { InvariantError } from '../assert.ts';
 import { WireError, WireReader } from './wire-reader.ts';
 
 /**
- * Decodes what this version of Rollcall must have written itself. Anything else, be it one byte left over, halts the
- * member: a record of a newer version that was skipped would let the members' states part.
+ * Decodes a record that this version of Rollcall could have written. Anything else, even one trailing byte, halts the
+ * member: skipping a record from a newer version would make the members' states diverge.
  */
 export function decodeStrictly<T>(what: string, bytes: Uint8Array, read: (reader: WireReader) => T): T {
   try {
@@ -30,7 +30,7 @@ export function readFlag(reader: WireReader): boolean {
   return value === 1;
 }
 
-/** Reads a number of a closed list, such as a kind, as an index into `names`. */
+/** Reads an enum value, stored as an index into `names`. */
 export function readChoice<T extends string>(reader: WireReader, names: readonly T[], what: string): T {
   const number = reader.byte();
   const name = names[number];

@@ -6,8 +6,8 @@ const fieldNumberMax = 536_870_911;
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * The bytes are not the message that they should be. Whose fault that is only the caller knows: a client's (answer
- * MALFORMED_MESSAGE), a peer's (drop the connection) or our own log's (halt).
+ * Malformed bytes. The caller handles it according to their source: a client (respond with MALFORMED_MESSAGE), a peer
+ * (drop the connection) or our own log (halt).
  */
 export class WireError extends Error {
   override readonly name = 'WireError';
@@ -22,7 +22,7 @@ export class WireError extends Error {
 
 /**
  * Reads protobuf wire format strictly: varints are safe integers in their shortest form, lengths end inside the buffer,
- * text is valid UTF-8, groups and unknown wire types are refused. Every failure is a WireError.
+ * text is valid UTF-8, groups and unknown wire types are rejected. Every failure is a WireError.
  *
  * Use: `while (reader.next()) switch (reader.field) { case 1: x = reader.uint(); break; default: reader.skip(); }`.
  * Exactly one value must be read after each `next`. Slices share the memory of the input: copy what you keep.
@@ -34,7 +34,7 @@ export class WireReader {
   #field = 0;
   #wireType: WireType = 0;
 
-  /** @param end Exclusive; what lies beyond is not looked at. */
+  /** @param end Exclusive. */
   constructor(bytes: Uint8Array, start: number = 0, end: number = bytes.length) {
     if (!(start >= 0 && start <= end && end <= bytes.length)) throw new WireError('window outside the buffer', start);
     this.#bytes = bytes;
@@ -97,7 +97,7 @@ export class WireReader {
     return value > BigInt(Number.MAX_SAFE_INTEGER) ? value : Number(value);
   }
 
-  /** The field's value; only 0 and 1 are taken. */
+  /** The field's value; only 0 and 1 are accepted. */
   bool(): boolean {
     const start = this.#at;
     const value = this.uint();
@@ -124,7 +124,7 @@ export class WireReader {
     return inner;
   }
 
-  /** Passes over the field's value, whatever it is. */
+  /** Skips the field's value, whatever its type. */
   skip(): void {
     switch (this.#wireType) {
       case 0:
@@ -161,7 +161,7 @@ export class WireReader {
     }
   }
 
-  /** One byte as it is, without a tag. */
+  /** One raw byte, without a tag. */
   byte(): number {
     if (this.#at >= this.#end) throw new WireError('message ends too early', this.#at);
     return this.#bytes[this.#at++] as number;
@@ -175,7 +175,7 @@ export class WireReader {
     return slice;
   }
 
-  /** Passes over length and bytes, without a tag. Returns where the bytes begin. */
+  /** Skips length and bytes, without a tag. Returns where the bytes begin. */
   skipSized(): number {
     const end = this.#sizedEnd();
     const start = this.#at;

@@ -1,9 +1,9 @@
 import { assert } from '../assert.ts';
 
-/** Wire types of protobuf that Rollcall writes and reads; groups (3 and 4) are refused everywhere. */
+/** Wire types of protobuf that Rollcall writes and reads; groups (3 and 4) are rejected everywhere. */
 export type WireType = 0 | 1 | 2 | 5;
 
-/** Any number of 64 bits: a bigint above 2^53-1, and only there, so that equal ones are equal keys. */
+/** An unsigned 64-bit integer. It is a bigint if and only if above 2^53-1, so equal values are equal map keys. */
 export type Uint64 = number | bigint;
 
 /** A writer keeps at most this much memory between two messages. */
@@ -64,7 +64,7 @@ export class WireWriter {
     return this;
   }
 
-  /** One byte as it is, without a tag. */
+  /** One raw byte, without a tag. */
   byte(value: number): this {
     assert(Number.isInteger(value) && value >= 0 && value <= 0xff, () => `byte of ${value}`);
     this.#reserve(1);
@@ -72,7 +72,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Bytes as they are, without tag and length. */
+  /** Raw bytes, without tag or length. */
   raw(bytes: Uint8Array): this {
     this.#reserve(bytes.length);
     this.#buffer.set(bytes, this.#length);

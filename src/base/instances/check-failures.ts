@@ -1,4 +1,4 @@
-/** As rollcall.v1.CheckFailure numbers them, from 1. */
+/** In the order of rollcall.v1.CheckFailure, starting at 1. */
 export const checkFailures = [
   'refused',
   'timeout',
@@ -23,7 +23,7 @@ const texts: Readonly<Record<(typeof checkFailures)[number], string>> = {
   reported: 'the service reports a failure',
 };
 
-/** For people: why a check fails. */
+/** A human-readable reason for a check failure. */
 export function failureText(failure: (typeof checkFailures)[number] | 'unrecognised' | undefined): string {
   if (failure === undefined || failure === 'unrecognised') return 'for a reason that this version does not know';
   return texts[failure];

@@ -2,25 +2,25 @@ import { assert, must } from '../assert.ts';
 import { mixed } from '../random.ts';
 import { partAt, type Routed, type RoutePart, routeParts } from '../route-parts.ts';
 
-/** What decides whether and how often an instance is called. */
+/** The fields that decide whether and how often an instance is called. */
 export interface Choosable extends Routed {
   /** Unique within the service. */
   readonly id: string;
   /** As the instance reports it; numbered as rollcall.v1.InstanceStatus. */
   readonly status: number;
-  /** Of its health check; numbered as rollcall.v1.CheckFailure, 0: it does not fail. */
+  /** The health check's rollcall.v1.CheckFailure; 0: not failing. */
   readonly failure: number;
   readonly drained: boolean;
-  /** 0 or more; one that reports none has 100. */
+  /** 0 or more; 100 if the instance reports none. */
   readonly weight: number;
   readonly zone: string;
-  /** As `idHashOf` gives it; saves time if the set is made again after each change. */
+  /** Cached result of `idHashOf`; saves time if the set is rebuilt after each change. */
   readonly idHash?: number;
   readonly address?: string;
   readonly port?: number;
   /**
-   * Set for a registration that does not end with its program, as those of Consul's clients: its incarnation. It does
-   * not count if a newer one, or one of another kind, has its address and port. A copy has `copyLasting`.
+   * The incarnation of a registration that outlives its process, like those of Consul clients. It is ignored if a newer
+   * registration, or one of another kind, has the same address and port. A synced copy has `copyLasting`.
    */
   readonly lasting?: number | undefined;
 }
@@ -28,23 +28,23 @@ export interface Choosable extends Routed {
 /** The instances of a service that can be called, ready for many choices. */
 export interface CallableSet<Instance extends Choosable> {
   readonly instances: readonly Instance[];
-  /** The same, as their route divides the calls. */
+  /** The same instances, grouped by route. */
   readonly parts: readonly RoutePart<Instance>[];
-  /** It has instances that only a failing check keeps out, since too little else is left. */
+  /** The set includes instances with failing checks, because too few healthy ones are left. */
   readonly degraded: boolean;
-  /** Ids of those that do not count, since another one stands for the same program. */
+  /** Ids of instances that are ignored because another registration represents the same process. */
   readonly replaced: ReadonlySet<string>;
 }
 
 export interface Wish {
-  /** The caller's own; '' if unknown. */
+  /** The caller's zone; '' if unknown. */
   readonly zone: string;
   /** Equal seeds give equal orders: the name of the caller, or a random text for another order each time. */
   readonly seed: string;
   readonly countMax: number;
 }
 
-/** Below every incarnation: a copy does not count beside any original. */
+/** Lower than every incarnation, so an original always takes precedence over a copy. */
 export const copyLasting = 0;
 
 const statusUp = 2;
@@ -52,21 +52,20 @@ const wordRange = 2 ** 32;
 /** Above every score, so that ranks never mix: -ln of the smallest number that is drawn is less than 23. */
 const rankStep = 32;
 
-/** By its own status, the operators and its check. */
+/** Whether the instance is up, not drained and not failing its check. */
 export function isCallable(instance: Choosable): boolean {
   return instance.failure === 0 && isOffered(instance);
 }
 
-/** Neither its owner nor an operator has taken it out. */
+/** Neither its owner nor an operator has taken it out of service. */
 function isOffered({ status, drained }: Choosable): boolean {
   return (status === 0 || status === statusUp) && !drained;
 }
 
 /**
- * Which instances of a service can be called. Give it all of them: if none is callable, the result is those that only a
- * failing check keeps out, because a check that fails everywhere is more likely wrong than right. The same holds for
- * versions with more than half of the calls of a route. The result never has an instance that its owner or an operator
- * took out.
+ * Selects the callable instances from all instances of a service. If none is callable, it fails open and ignores health
+ * checks, because a check that fails everywhere is probably wrong. The same applies to versions with more than half of
+ * a route's calls. Instances that their owner or an operator took out of service are never included.
  */
 export function callableSet<Instance extends Choosable>(all: readonly Instance[]): CallableSet<Instance> {
   const replaced = replacedIn(all);
@@ -97,7 +96,7 @@ function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
 }
 
 /**
- * Chooses from a set. Under a route, each place of the result goes to a version first, as often as its share says.
+ * Chooses from a set. Under a route, each position in the result is first assigned a version, by share.
  * Versions without a share come last. Within a version, the order is that of `chooseFrom`.
  */
 export function chooseInstances<Instance extends Choosable>(
@@ -117,8 +116,8 @@ export function chooseInstances<Instance extends Choosable>(
 }
 
 /**
- * The weights for the calls to `count` instances that `chooseFrom` has taken from these. A weight has counted in that
- * choice, so it counts again only as far as the choice could not obey it: an instance is chosen once at most.
+ * Call weights for a subset of `count` instances picked by `chooseFrom`. Weights already biased that pick, so they
+ * apply again only to the extent that it could not honour them: an instance is picked at most once.
  */
 export function subsetWeights(
   from: readonly Pick<Choosable, 'weight'>[],
@@ -130,7 +129,7 @@ export function subsetWeights(
 
 /**
  * Orders instances: those of the caller's zone first, then the others, and last those of weight 0. Within each of
- * these, the order is random, and an instance comes first the more often, the higher its weight.
+ * these, the order is random, biased by weight.
  *
  * Each instance has a score of its own, so an instance that comes or goes does not move the others: with the same seed,
  * it replaces at most one of the first `countMax`.
@@ -153,7 +152,7 @@ export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'w
   return smallest(scores, countMax).map((place) => instances[place] as Instance);
 }
 
-/** Places of the smallest numbers, in their order. */
+/** Indexes of the smallest numbers, smallest first. */
 function smallest(numbers: Float64Array, countMax: number): number[] {
   assert(countMax >= 1, 'a choice of no instances');
   let places: number[] = [];
@@ -175,7 +174,7 @@ function smallest(numbers: Float64Array, countMax: number): number[] {
   return places;
 }
 
-/** 32 bits of an id. Every version of Rollcall has to come to the same ones, or callers would get other instances. */
+/** A 32-bit hash of an id. It must be stable across versions, or callers would get different instances. */
 export function idHashOf(text: string): number {
   let hash = text.length;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193) + i;

@@ -1,8 +1,8 @@
-// A copy that `rollcall sync` has made says so in its metadata, in each registry that has metadata.
+// Metadata keys that identify a copy made by `rollcall sync`, in every registry that supports metadata.
 
 /** Its value is the name of the sync that has made the copy. */
 export const syncKey = 'rollcall-sync';
-/** Its value says for people where the original is. */
+/** Its value is the human-readable location of the original. */
 export const originKey = 'rollcall-origin';
 /** In other registries: its value is the id of the cluster that has the original. */
 export const clusterKey = 'rollcall-cluster';

@@ -1,30 +1,30 @@
 import { type CallableSet, type Choosable, isCallable } from './choose-instances.ts';
 import type { RoutePart } from '../route-parts.ts';
 
-/** What another cluster has of a service. */
+/** A service's instances in one remote cluster. */
 export interface Place<Instance extends Choosable> {
   readonly cluster: string;
   readonly set: CallableSet<Instance>;
   /** How many instances can be called there. */
   readonly callable: number;
-  /** That cluster does not answer: this is the last that was heard of it. */
+  /** The cluster is unreachable; these are its last known instances. */
   readonly isStale: boolean;
 }
 
 /** How long the calls take to come back from other clusters, if all instances return at once. */
 export const recoveryMs = 30_000;
 
-/** Of a degraded set, only some count. */
+/** Excludes the failing instances of a degraded set. */
 export function countCallable({ degraded, instances }: CallableSet<Choosable>): number {
   return degraded ? instances.filter(isCallable).length : instances.length;
 }
 
 /**
- * Gives other clusters, in their order, the calls of the instances that are missing here. What can be called comes
- * first, here and then elsewhere; then what is degraded here; and last what is degraded or stale elsewhere. Clusters
- * that work and are not needed get the share 0.
+ * Sends the share of missing local instances to remote clusters, in order. Priority: callable local instances, callable
+ * remote ones, degraded local ones, then degraded or stale remote ones. Healthy clusters that are not needed get a
+ * share of 0.
  *
- * @param counted How many own instances count: see Recovery.
+ * @param counted The effective number of local instances; see Recovery.
  */
 export function withFallback<Instance extends Choosable>(
   own: CallableSet<Instance>,
@@ -58,7 +58,7 @@ export function withFallback<Instance extends Choosable>(
   return { instances: parts.flatMap(({ instances }) => instances), parts, degraded, replaced: own.replaced };
 }
 
-/** Without the clusters that get no calls now. */
+/** Filters out remote clusters that currently get no calls. */
 export function calledNow<Part extends { readonly cluster?: string | undefined; readonly share: number }>(
   parts: readonly Part[],
 ): Part[] {
@@ -67,13 +67,13 @@ export function calledNow<Part extends { readonly cluster?: string | undefined; 
   );
 }
 
-/** Counts the own instances of a service for a fallback. A loss counts at once; a return counts slowly. */
+/** The effective number of local instances for a fallback. It drops at once and ramps up slowly. */
 export class Recovery {
   #counted: number | undefined;
   #atMs = 0;
   #isRising = false;
 
-  /** Ask again soon: the count is still on its way up. */
+  /** The count is still ramping up, so call `count` again soon. */
   get isRising(): boolean {
     return this.#isRising;
   }

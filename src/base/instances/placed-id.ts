@@ -6,5 +6,5 @@ export function placedId(id: string, place: string): string {
   return `${printable}@${place}`;
 }
 
-/** Whose instances stand for nodes. */
+/** The service whose instances represent Consul nodes. */
 export const nodeService = 'consul-nodes';

@@ -1,12 +1,12 @@
 import { checkBounds } from './check-bounds.ts';
 
 /**
- * Bounds of requests and answers. A request beyond one is refused with the name of the field. Lengths are bytes of
- * UTF-8, which for the names of restricted alphabets is characters.
+ * Limits on requests and responses. A request that exceeds one is rejected with the name of the field. Lengths are
+ * UTF-8 bytes, which equal characters for ASCII-only names.
  */
 export const apiBounds = {
   requestBytesMax: 1024 * 1024,
-  /** A whole answer, with its header and page token. */
+  /** A whole response, with its header and page token. */
   pageBytesMax: 4 * 1024 * 1024,
   /** One encoded instance. Without `consul` and checks, the known fields at their limits take less than half. */
   specBytesMax: 64 * 1024,
@@ -31,7 +31,7 @@ export const apiBounds = {
   metadataBytesMax: 8 * 1024,
   localityBytesMax: 64,
 
-  /** Beside the first one. */
+  /** In addition to the first check. */
   moreChecksMax: checkBounds.moreMax,
   checkPathBytesMax: 1_024,
   checkMethodBytesMax: 16,
@@ -47,11 +47,11 @@ export const apiBounds = {
   checkIntervalMsDefault: checkBounds.intervalMsDefault,
   checkTimeoutMsMin: checkBounds.timeoutMsMin,
   checkTimeoutMsMax: checkBounds.timeoutMsMax,
-  /** Checks in a row that change the verdict. */
+  /** Consecutive results needed to change the health status. */
   checkCountMax: checkBounds.countMax,
   checkRemoveAfterMsMin: 60_000,
   checkRemoveAfterMsMax: 31_536_000_000,
-  /** What Consul's interface adds to a registration. */
+  /** The data that the Consul API adds to a registration. */
   consulBytesMax: 32 * 1024,
 
   ttlMsMin: 1_000,
@@ -67,27 +67,27 @@ export const apiBounds = {
   /** host:port of a member. */
   memberAddressBytesMax: 256,
 
-  /** Of one key. */
+  /** Per key. */
   configValueBytesMax: 512 * 1024,
-  /** Of all namespaces together. */
+  /** Across all namespaces. */
   configKeysMax: 1_000_000,
 
   /** Watches of keys on one member. Each has a stream. */
   configWatchesMax: 5_000,
-  /** Of one message to them: beyond, the next one begins with the next key or revision. */
+  /** Per watch message; the next key or revision beyond this size starts a new message. */
   configWatchPartBytesMax: 512 * 1024,
-  /** A member that has heard no leader for so long ends its watches of keys, so that they go on elsewhere. */
+  /** After this long without leader contact, a member ends its key watches so that they resume elsewhere. */
   configWatchAgeMsMax: 15_000,
 
   filterTagsMax: 16,
   filterMetadataMax: 16,
-  /** Of one condition. */
+  /** Per condition. */
   filterValuesMax: 16,
   filterZonesMax: 16,
   filterRegionsMax: 16,
   filterStatusesMax: 4,
   filterIdsMax: 64,
-  /** Of each: addresses, ports, protocols. */
+  /** Applies separately to addresses, ports and protocols. */
   filterEndpointsMax: 16,
   filterExceptionsMax: 4,
   versionRangeBytesMax: 256,
@@ -98,16 +98,16 @@ export const apiBounds = {
 
   /** Name of a caller that wants the same instances each time. */
   callerBytesMax: 256,
-  /** Instances of one answer. */
+  /** Instances per response. */
   resolvedMax: 1_000,
-  /** Instances that a member keeps decoded for the next call, of all services. */
+  /** Decoded instances that a member caches, across all services. */
   decodedInstancesMax: 50_000,
-  /** The same, by service and what was asked for. */
+  /** Cached instance sets, one per service and query. */
   decodedSetsMax: 1_000,
   watchersPerMemberMax: 1_000,
-  /** Of one answer. */
+  /** Edges per response. */
   mapArrowsMax: 10_000,
-  /** Digests of calls: of one report, and of all that a member keeps. */
+  /** Call digests per report, and in total per member. */
   mapDigestsPerReportMax: 1_000,
   mapDigestsMax: 100_000,
   /** The shortest time between two reports. A member lengthens it to stay within `mapReportsPerSecond`. */
@@ -117,29 +117,29 @@ export const apiBounds = {
   mapRenewersMax: 50_000,
   drainTtlMsMin: 1_000,
   drainTtlMsMax: 31_536_000_000,
-  /** Of a cluster: each change of an instance looks through those of its service. */
+  /** Per cluster: every instance change scans the drains of its service. */
   drainsMax: 1_000,
-  /** Of a cluster, of all kinds together: one answer lists them. */
+  /** Per cluster, across all kinds: they must fit in one response. */
   policiesMax: 1_000,
   policyHistoryMax: 100,
   routeReviewMsMin: 1_000,
   routeReviewMsMax: 31_536_000_000,
   routeReviewMsDefault: 604_800_000,
-  /** Of a secret, or a name in a certificate. */
+  /** The name of a secret, or a name in a certificate. */
   tlsNameBytesMax: 256,
   fallbackAtLeastMax: 100_000,
   remotesMax: 16,
   remoteCaBytesMax: 16 * 1024,
-  /** Questions about one service of another cluster whose answers a member keeps. */
+  /** Cached query results per remote service. */
   remoteSetsMax: 32,
-  /** Services of a remote, and active fallbacks, that one answer names. */
+  /** Remote services, and active fallbacks, listed per response. */
   remoteListedMax: 100,
 
-  /** Concurrent reads of a member; more are refused with OVERLOADED. For writes and renewals see Admission. */
+  /** Concurrent reads of a member; more are rejected with OVERLOADED. For writes and renewals see Admission. */
   callsInFlightMax: 2_048,
-  /** Those of one identity. */
+  /** Concurrent reads per identity. */
   callsPerIdentityMax: 1_024,
-  /** How long a refused caller should wait. */
+  /** How long a rejected caller should wait. */
   overloadedRetryAfterMs: 100,
 
   /** Operations per write of a session: each may change one instance, and a revision has at most 1,000 events. */
@@ -148,11 +148,11 @@ export const apiBounds = {
   sessionStreamsMax: 50_000,
   /** A member with an older state must catch up before it takes over a session. */
   sessionStateAgeMsMax: 1_000,
-  /** Unanswered writes of one session; at this many, its stream is not read. */
+  /** Pending writes of one session; at this many, its stream is not read. */
   sessionWritesQueuedMax: 8,
-  /** Unanswered pings of one session; more end its stream with OVERLOADED. */
+  /** Pending pings of one session; more end its stream with OVERLOADED. */
   sessionPingsQueuedMax: 64,
-  /** Writes of all sessions of a member that are with the leader at the same time; the others wait. */
+  /** Session writes in flight to the leader, per member; further ones are queued. */
   sessionWritesInFlightMax: 512,
   /** Bytes of all waiting writes; above this, streams with a waiting write are not read. */
   sessionBytesQueuedMax: 64 * 1024 * 1024,

@@ -1,16 +1,16 @@
-/** What a check may ask for, and what it means if it asks for nothing. Times in ms. */
+/** Limits and defaults of health checks. Times are in ms. */
 export const checkBounds = {
-  /** Beside the first one. */
+  /** In addition to the first check. */
   moreMax: 15,
   intervalMsMin: 1_000,
   intervalMsMax: 3_600_000,
   intervalMsDefault: 10_000,
-  /** TTL. */
+  /** The default TTL. */
   silenceMsDefault: 30_000,
   timeoutMsMin: 100,
   timeoutMsMax: 60_000,
   timeoutMsDefault: 2_000,
-  /** Checks in a row that change the verdict. */
+  /** Consecutive results needed to change the health status. */
   countMax: 100,
   countDefault: 2,
 } as const;

@@ -9,7 +9,7 @@ const serviceAlphabet = /^[a-z0-9._-]*$/;
 const protocolAlphabet = /^[a-z0-9+.-]*$/;
 /** Printable ASCII without space, '/' and '"'. */
 const idAlphabet = /^[!#-.0-~]*$/;
-/** Of RFC 1123, and with "_", which Compose and others put into the names of containers. */
+/** An RFC 1123 label, plus "_", which Compose and others use in container names. */
 const hostLabel = /^[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9_])?$/;
 /** Addresses to listen on or send to, but not to connect to; also written as IPv6 (::ffff:0.0.0.0). */
 const notCallable = new BlockList();
@@ -19,7 +19,7 @@ notCallable.addAddress('255.255.255.255', 'ipv4');
 notCallable.addAddress('::', 'ipv6');
 notCallable.addSubnet('ff00::', 8, 'ipv6');
 
-/** Refuses more than `bytesMax` bytes of UTF-8. */
+/** Rejects more than `bytesMax` bytes of UTF-8. */
 export function checkBytesMax(field: string, text: string, bytesMax: number): void {
   // UTF-8 has at least as many bytes as a string has units: most texts need no counting.
   if (text.length * 3 <= bytesMax) return;
@@ -54,7 +54,7 @@ export function checkOneOf(field: string, members: Readonly<Record<string, unkno
   throw invalidField(field, `has ${given.join(' and ')}, set only one of ${choices}`);
 }
 
-/** An id that a server gave: lease, incarnation, watch. */
+/** Validates a server-assigned id: lease, incarnation, watch. */
 export function checkNotZero(field: string, value: number | bigint): void {
   if (value === 0) throw invalidField(field, 'is required and must not be 0');
 }
@@ -75,13 +75,13 @@ export function checkService(field: string, service: string): void {
   checkServicePrefix(field, service);
 }
 
-/** A service's name or its beginning; may be empty. */
+/** A service's name or a prefix of it; may be empty. */
 export function checkServicePrefix(field: string, prefix: string): void {
   checkBytesMax(field, prefix, apiBounds.serviceBytesMax);
   checkPattern(field, prefix, serviceAlphabet, 'a-z, 0-9, "-", "." and "_"');
 }
 
-/** Of another cluster: it is one label of a name in DNS. */
+/** A remote cluster's name must be a single DNS label. */
 export function checkClusterName(field: string, name: string): void {
   checkPresent(field, name);
   checkBytesMax(field, name, apiBounds.hostLabelBytesMax);
@@ -148,14 +148,14 @@ export function checkHostPort(field: string, address: string): void {
   throw invalidField(field, `is ${quoted(address)}, must be ${allowed}`);
 }
 
-/** Refuses a wildcard, multicast or broadcast address. */
+/** Rejects a wildcard, multicast or broadcast address. */
 function checkCallable(field: string, address: string): void {
   // The list is slow, and most addresses differ from all its entries in their first character.
   if (!/^[02:f]/i.test(address) || !notCallable.check(address, isIPv4(address) ? 'ipv4' : 'ipv6')) return;
   throw invalidField(field, `is ${quoted(address)}, which nobody can connect to, must be the address of one machine`);
 }
 
-/** As above, and no address. */
+/** Accepts the same host names as `checkAddress`, but no IP addresses. */
 export function checkHostName(field: string, name: string): void {
   if (isHostName(name)) return;
   throw invalidField(field, `is ${quoted(name)}, must be an RFC 1123 host name`);
@@ -190,7 +190,7 @@ export function checkTtl(field: string, ttlMs: number): void {
   checkRange(field, ttlMs, apiBounds.ttlMsMin, apiBounds.ttlMsMax);
 }
 
-/** A client's text for a message: short, and without control characters. */
+/** Quotes client input for a message: truncated, and without control characters. */
 export function quoted(text: string): string {
   const shown = text.length <= 64 ? text : `${text.slice(0, 64)}...`;
   return JSON.stringify(shown).replace(/[\u007f-\u009f\u2028\u2029]/g, '?');

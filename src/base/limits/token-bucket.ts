@@ -1,6 +1,6 @@
 import type { Clock } from '../clock.ts';
 
-/** Allows so many things each second, and as many at once. */
+/** A rate limiter whose burst size equals its rate per second. */
 export class TokenBucket {
   readonly #perSecond: number;
   readonly #clock: Clock;
@@ -14,7 +14,7 @@ export class TokenBucket {
     this.#lastMs = clock.monotonicMs();
   }
 
-  /** False: not now. */
+  /** Consumes a token; false if none is left. */
   take(): boolean {
     const nowMs = this.#clock.monotonicMs();
     this.#left = Math.min(this.#perSecond, this.#left + ((nowMs - this.#lastMs) * this.#perSecond) / 1_000);

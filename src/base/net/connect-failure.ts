@@ -1,7 +1,6 @@
 /**
- * Why no connection came about, out of what grpc-js wraps around it: `connect ECONNREFUSED 127.0.0.1:7400`. Any other
- * text stays as it is, but for the time of day, and for the thread and source line of OpenSSL: the same failure has the
- * same text.
+ * Extracts the cause from a grpc-js connection error: `connect ECONNREFUSED 127.0.0.1:7400`. Other messages only lose
+ * their timestamp and OpenSSL's thread and source line, so that the same failure always has the same text.
  */
 export function connectFailure(message: string): string {
   const timeless = message.replace(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)/g, '');

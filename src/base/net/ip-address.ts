@@ -1,8 +1,8 @@
 import { isIPv4, isIPv6 } from 'node:net';
 
 /**
- * The 4 or 16 bytes of an IP address in any notation of RFC 4291 section 2.2; undefined: it is none. A zone names an
- * interface of this machine and changes nothing.
+ * The 4 or 16 bytes of an IP address in any notation of RFC 4291 section 2.2; undefined if invalid. A zone only names a
+ * local interface and is ignored.
  */
 export function addressBytes(address: string): Buffer | undefined {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));

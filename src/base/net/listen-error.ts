@@ -3,10 +3,10 @@ export function isListenError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && 'syscall' in error && error.syscall === 'listen';
 }
 
-/** What happened, and the likely cause. */
+/** Describes the error and its likely cause. */
 export function listenErrorText({ code, message }: NodeJS.ErrnoException): string {
   const told = `cannot listen: ${message}`;
   if (code === 'EADDRNOTAVAIL') return `${told}. This machine does not have the address.`;
-  if (code === 'EACCES') return `${told}. Ports below 1024 need a privilege.`;
+  if (code === 'EACCES') return `${told}. Ports below 1024 require privileges.`;
   return `${told}. Is another member running here?`;
 }

@@ -19,7 +19,7 @@ export function clientUri(name: string): string {
   return clientPrefix + name;
 }
 
-/** Node quotes what could be mistaken for a further name, and such a name is none of ours. */
+/** Node quotes any name that could be mistaken for two; quoted names never match. */
 function nameIn(subjectAltName: string | undefined, prefix: string): string | undefined {
   const uris = (subjectAltName ?? '').split(', ').filter((name) => name.startsWith(`URI:${prefix}`));
   const [name, ...further] = uris.map((uri) => uri.slice('URI:'.length + prefix.length));

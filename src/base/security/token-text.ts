@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/** Tokens of ours begin with this, so that people and scanners recognise them. */
+/** Rollcall tokens begin with this, so that people and scanners recognise them. */
 export const tokenPrefix = 'rct_';
 export const tokenSecretBytes = 32;
 /** Hexadecimal digits of 128 bits. A UUID has 36 characters. */
@@ -13,9 +13,9 @@ export function hashOfToken(token: string): string {
   return createHash('sha256').update(token).digest('hex');
 }
 
-/** What is wrong with a text that is to become a token, without showing it; undefined: nothing. */
+/** Returns why the text is not acceptable as a token, without revealing it; undefined if it is. */
 export function tokenProblem(text: string): string | undefined {
-  if (!/^[!-~]*$/.test(text)) return 'holds a space, a line break or another character that no token has';
+  if (!/^[!-~]*$/.test(text)) return 'contains a space, a line break or another invalid character';
   const { length } = text;
   if (length < lengthMin) return `has ${length} characters; with less than ${lengthMin}, somebody could guess it`;
   return length > lengthMax ? `has ${length} characters, must have at most ${lengthMax}` : undefined;

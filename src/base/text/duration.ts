@@ -6,7 +6,7 @@ export const unitMs: ReadonlyMap<string, number> = new Map([
   ['d', 86_400_000],
 ]);
 
-/** Milliseconds of `500ms`, `10s`, `1.5m`, `1h30m` or `7d`. Undefined: the text is no duration. */
+/** Milliseconds of `500ms`, `10s`, `1.5m`, `1h30m` or `7d`. Undefined: the text is not a duration. */
 export function durationOf(text: string): number | undefined {
   const parts = [...text.matchAll(/(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)/g)];
   const isWhole = parts.length > 0 && parts.map(([part]) => part).join('') === text;

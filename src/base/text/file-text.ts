@@ -1,16 +1,16 @@
 import { isUtf8 } from 'node:buffer';
 
-/** What is wrong in a file of a user, and what to write instead. */
+/** An error in a user's file, and how to fix it. */
 export interface FileProblem {
   readonly file: string;
   /** 0: the file as a whole. */
   readonly line: number;
-  /** `initialMembers[1].peer`; empty: no single one. */
+  /** `initialMembers[1].peer`; empty: no specific field. */
   readonly field: string;
   readonly text: string;
 }
 
-/** All that is wrong with a file. The message has one line for each: `file:line: field: problem; what to write`. */
+/** All problems in a file. The message has one line for each: `file:line: field: problem; what to write`. */
 export class FileError extends Error {
   override readonly name = 'FileError';
   readonly problems: readonly FileProblem[];

@@ -1,4 +1,4 @@
-/** The known name that this one is a slip of: other capitals, no unit, or one or two wrong letters. */
+/** The known name that `name` is a typo of: different case, a missing unit, or one or two wrong letters. */
 export function misspelt(name: string, known: readonly string[]): string | undefined {
   const plain = (text: string): string => text.toLowerCase().replace(/_|ms$/g, '');
   const letters = (text: string): string => text.toLowerCase().split('').sort().join('');
@@ -10,7 +10,7 @@ export function misspelt(name: string, known: readonly string[]): string | undef
   });
 }
 
-/** For a key that is none: the allowed one that was meant, or else all of them. */
+/** A hint for an unknown key: the closest allowed key, or else all of them. */
 export function insteadOf(key: string, allowed: readonly string[]): string {
   const nearest = allowed
     .map((name) => ({ name, distance: editDistance(key.toLowerCase(), name.toLowerCase()) }))
@@ -19,7 +19,7 @@ export function insteadOf(key: string, allowed: readonly string[]): string {
   return isNear ? `did you mean ${nearest.name}?` : `write one of ${allowed.join(', ')}`;
 }
 
-/** Levenshtein's distance: single characters put in, taken out or replaced. */
+/** Levenshtein distance. */
 function editDistance(from: string, to: string): number {
   const compared = from.slice(0, 64);
   let previous = Array.from({ length: to.length + 1 }, (_, i) => i);

@@ -1,23 +1,23 @@
-// Characters that text copied from web pages and word processors brings along, and that YAML takes for letters.
+// Detects characters pasted from web pages and word processors that YAML treats as letters.
 
 const oddSpace = '[\\u00a0\\u1680\\u2000-\\u200b\\u202f\\u205f\\u2060\\u3000\\ufeff]';
 const atEdge = new RegExp(`^${oddSpace}|${oddSpace}$|${oddSpace}#`);
 const behindMark = new RegExp(`^-${oddSpace}|:${oddSpace}`);
-/** Where a space of YAML would stand in a line. */
+/** Matches the positions where YAML expects whitespace. */
 const inLine = new RegExp(`^[ \\t-]*${oddSpace}|[:,{[][ \\t]*${oddSpace}|${oddSpace}[ \\t]*(?:#|$)`);
 const curlyQuotes = /^[“”„‘’].*[“”‘’]$/s;
 
-/** Why a text without quotes is not what it looks like; undefined: it is. @param isValue Of a key in a map. */
+/** Describes a paste error in an unquoted scalar, if any. @param isValue Whether it is a value in a map. */
 export function pastedMistake(text: string, isValue: boolean): string | undefined {
   if (atEdge.test(text) || (!isValue && behindMark.test(text))) return oddSpaceIn(text);
   if (!curlyQuotes.test(text)) return undefined;
   return `has the quotes ${text.slice(0, 1)}${text.slice(-1)}, which belong to the text; write "${text.slice(1, -1)}"`;
 }
 
-/** Lines of a text that is no YAML which were copied along, or have such a space where YAML needs a usual one. */
+/** Finds paste errors in invalid YAML: code fences, and special spaces where YAML needs a normal one. */
 export function pastedIn(text: string): { readonly line: number; readonly text: string }[] {
   return text.split('\n').flatMap((line, i) => {
-    if (/^\s*```/.test(line)) return [{ line: i + 1, text: 'is the border of a Markdown code block; remove it' }];
+    if (/^\s*```/.test(line)) return [{ line: i + 1, text: 'is a Markdown code fence; remove it' }];
     return inLine.test(line) ? [{ line: i + 1, text: oddSpaceIn(line) }] : [];
   });
 }

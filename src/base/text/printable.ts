@@ -1,23 +1,23 @@
-// What others have registered or answered may hold characters that steer a terminal, or turn the order of a line
-// around. They are shown and never sent.
+// Untrusted text may contain terminal control characters or bidirectional overrides. They are made visible and never
+// written to the terminal as they are.
 
 /**
- * Controls, invisible formats such as those of direction, and separators of lines. Not U+200C and U+200D, which only
- * join or part letters: words of Persian and Hindi need them, and many emoji.
+ * Control characters, format characters (such as bidi marks) and line separators. U+200C and U+200D are allowed: they
+ * only join or separate letters, and Persian, Hindi and many emoji need them.
  */
 const steering = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-/** The same without those that JSON escapes by itself. */
+/** Like `steering`, without the characters that JSON already escapes. */
 const steeringInJson = /(?![\u200c\u200d])[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** One line for people: each such character is seen as U+FFFD. */
+/** Replaces each unsafe character with U+FFFD, which leaves a single line. */
 export function printable(text: string): string {
   return text.replace(steering, '\ufffd');
 }
 
-/** JSON that means the same, with each such character as `\uXXXX`. */
+/** Equivalent JSON with each unsafe character escaped as `\uXXXX`. */
 export function printableJson(json: string): string {
   return json.replace(steeringInJson, (character) =>
-    // Two units where it lies above U+FFFF.
+    // Characters above U+FFFF have two UTF-16 units.
     Array.from({ length: character.length }, (_, i) => escapeOf(character.charCodeAt(i))).join(''),
   );
 }

@@ -12,7 +12,7 @@ export function shownPath(path: Path): string {
   return path.map((part, i) => (typeof part === 'number' ? `[${part}]` : `${i === 0 ? '' : '.'}${part}`)).join('');
 }
 
-/** One document of a text, as plain values, and where each stands. */
+/** One YAML document as plain values, with their source positions. */
 export class YamlDocument {
   readonly value: unknown;
   readonly #contents: unknown;
@@ -30,12 +30,12 @@ export class YamlDocument {
     return { file: this.#file, line: this.lineOf(path), field: shownPath(path), text };
   }
 
-  /** The line of the key or item that the path leads to, or of the nearest above it that is there. */
+  /** The line of the key or item at `path`, or of its nearest existing ancestor. */
   lineOf(path: Path): number {
     return lineAt(this.#lines, this.#find(path).offset);
   }
 
-  /** What is wrong with a number, true or false that is to be a text, and how it is written as one. */
+  /** The error message for a number or boolean that must be quoted to be a string. */
   quoted(path: Path): string {
     const { node } = this.#find(path);
     const written = (isScalar(node) ? node.source : undefined) ?? '...';
@@ -62,10 +62,10 @@ export class YamlDocument {
 }
 
 /**
- * Reads YAML 1.2 with merge keys (`<<`), or JSON, also several objects of it one after the other as `jq` prints them.
+ * Reads YAML 1.2 with merge keys (`<<`), or JSON, including concatenated objects as `jq` prints them.
  *
  * @param asWritten As for YamlValues.
- * @throws FileError with all that is no YAML, or would be read as something else than it looks like.
+ * @throws FileError listing all syntax errors, and all values that would not parse as they appear.
  */
 export function readYaml(text: string, file: string, asWritten = false): YamlDocument[] {
   const lines = new LineCounter();
@@ -76,7 +76,7 @@ export function readYaml(text: string, file: string, asWritten = false): YamlDoc
   };
   const tell = (...told: Parameters<typeof at>): void => void problems.push(at(...told));
   const read = (document: Document): YamlDocument => {
-    // The others follow from the first.
+    // Later errors are consequences of the first.
     for (const { message, pos } of document.errors.slice(0, 1)) malformed.push(at(pos[0], notYaml(message)));
     for (const warning of document.warnings) if (isTag(warning)) tell(warning.pos[0], unknownTag(warning));
     const value = document.errors.length > 0 ? undefined : new YamlValues(tell, asWritten).of(document.contents);
@@ -89,17 +89,17 @@ export function readYaml(text: string, file: string, asWritten = false): YamlDoc
     const documents = Array.isArray(parsed) ? parsed.map(read) : [];
     if (malformed.length + problems.length === 0) return documents;
   } catch (error) {
-    // The only one that a parser by recursion has for text of any kind.
+    // A stack overflow is the only exception that input can cause in the recursive parser.
     if (!(error instanceof RangeError)) throw error;
     throw new FileError([{ file, line: 1, field: '', text: tooDeep }]);
   }
-  // What was copied along from a web page is named first, since the errors may come from it.
+  // Paste errors come first, since they may be the cause of the others.
   const pasted = malformed.length === 0 ? [] : pastedIn(text);
   const causes = pasted.map(({ line, text: what }) => ({ file, line, field: '', text: what }));
   throw new FileError([...causes, ...malformed, ...problems]);
 }
 
-/** Objects and lists of JSON that follow each other, each from the begin of a line on, become documents of YAML. */
+/** Turns concatenated JSON objects and arrays, each starting a line, into separate YAML documents. */
 function separated(text: string): string {
   const isJson = /^(?:[ \t]*(?:#.*)?\n)*[ \t]*[{[]/.test(text);
   return isJson ? text.replace(/([}\]][ \t]*\n(?:[ \t]*\n)*)(?=[{[])/g, '$1--- ') : text;

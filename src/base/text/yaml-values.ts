@@ -2,7 +2,7 @@ import type { Scalar, YAMLMap } from 'yaml';
 import { isAlias, isMap, isScalar, isSeq } from 'yaml';
 import { pastedMistake } from './pasted-text.ts';
 
-/** What aliases (`*name`) and merge keys may repeat in one document, in characters and `nodeWeight` for each value. */
+/** Expansion limit for aliases (`*name`) and merge keys per document: characters, plus `nodeWeight` per value. */
 const repeatedWeightMax = 64 * 1024 * 1024;
 const nodeWeight = 16;
 const mergeKey = '<<';
@@ -19,18 +19,18 @@ export function keyOf(key: unknown): string | undefined {
 }
 
 /**
- * Makes plain values of a parsed document, in time that grows with the text alone: what aliases repeat is shared, and
- * bounded for those who walk through it.
+ * Converts a parsed document to plain values in linear time. Aliased values are shared, and their expanded size is
+ * limited to protect code that traverses them.
  */
 export class YamlValues {
   readonly #tell: (offset: number, problem: string, field?: string) => void;
   readonly #asWritten: boolean;
-  /** Undefined: it has begun, and an alias within it would have no end. */
+  /** Undefined: the anchor is still open, so an alias to it would be circular. */
   readonly #anchors = new Map<string, Anchored | undefined>();
   #weight = 0;
   #repeated = 0;
 
-  /** @param asWritten Numbers, dates, true and false are the text that stands there: `1.10` is not 1.1. */
+  /** @param asWritten Numbers, dates, true and false keep their source text: `1.10` is not 1.1. */
   constructor(tell: (offset: number, problem: string, field?: string) => void, asWritten = false) {
     this.#tell = tell;
     this.#asWritten = asWritten;
@@ -55,7 +55,7 @@ export class YamlValues {
     const { source = '', type, value } = node;
     this.#weight += source.length;
     const isBroken = typeof value === 'string' && /\p{Surrogate}/u.test(value);
-    const broken = isBroken ? 'has half of a character (\\ud800 to \\udfff); write the whole character' : undefined;
+    const broken = isBroken ? 'has a lone surrogate (\\ud800 to \\udfff); write the whole character' : undefined;
     const mistake = type === 'PLAIN' ? pastedMistake(source, isValue) : broken;
     if (mistake !== undefined) this.#tell(node.range?.[0] ?? 0, mistake);
     return this.#asWritten && type === 'PLAIN' && value !== null ? source : value;
@@ -86,12 +86,12 @@ export class YamlValues {
       const offset = (isScalar(key) ? key.range?.[0] : undefined) ?? 0;
       if (isScalar(key)) this.#scalar(key, false);
       const value = this.of(node, true);
-      if (name === undefined) this.#tell(offset, 'has a list or a group of keys as a key; write text');
+      if (name === undefined) this.#tell(offset, 'has a list or a map as a key; write text');
       else if (name === mergeKey && isScalar(key) && key.type === 'PLAIN' && isMergeable(value)) merged.push(value);
-      else if (map.has(name)) this.#tell(offset, 'is there twice in one group of keys; write it once', name);
+      else if (map.has(name)) this.#tell(offset, 'is a duplicate key; write it once', name);
       else map.set(name, value);
     }
-    // What stands in the map itself counts, then what was merged first.
+    // The map's own keys take precedence, then earlier merges.
     for (const source of merged.flat() as object[]) {
       for (const [name, value] of Object.entries(source)) if (!map.has(name)) map.set(name, value);
     }

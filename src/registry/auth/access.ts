@@ -22,21 +22,21 @@ export interface AccessChange {
   readonly method: MethodName;
   readonly actor: string;
   readonly origin: string;
-  /** What has changed, for people. */
+  /** A human-readable name of the changed object. */
   readonly target: string;
   readonly revision: number;
   readonly reason: string;
 }
 
-/** A call that was refused, or would be. */
+/** A call that was denied, or would be under enforcement. */
 export interface AccessRefusal {
   readonly method: MethodName;
   readonly actor: string;
   readonly origin: string;
-  /** The service, or the beginning of names and `*`; '' for none. */
+  /** The service, or a prefix followed by `*`; '' for none. */
   readonly target: string;
   readonly error: RollcallError;
-  /** False: rights are on trial, and the call goes on. */
+  /** False: permissions are in trial mode, and the call proceeds. */
   readonly isEnforced: boolean;
 }
 
@@ -82,7 +82,7 @@ export class Access {
     this.#administrators = new Set(options.administrators);
   }
 
-  /** Adds what the methods of a service permit, before their first call. No service changes the rights of another. */
+  /** Adds the permissions for a service's methods, before their first call. It cannot override existing ones. */
   permit(added: Permissions): void {
     this.#permissions = { ...added, ...this.#permissions };
   }
@@ -91,7 +91,7 @@ export class Access {
     return this.#present().enforcement;
   }
 
-  /** Changes whenever a right, a role or a token does. */
+  /** Changes whenever a permission, a role or a token does. */
   get revision(): number {
     return this.#present().revision;
   }
@@ -113,7 +113,7 @@ export class Access {
     if (token === undefined) {
       this.#assertCaughtUp();
       throw unauthenticated(
-        'the token is not valid: it was revoked, is of another cluster, or was not copied completely',
+        'the token is not valid: it was revoked, belongs to another cluster, or was not copied completely',
       );
     }
     const { name, expiresMs } = token;
@@ -126,9 +126,9 @@ export class Access {
   /**
    * Throws unless the caller may call this method for all of these services.
    *
-   * @param targets `namespace/service` each, or the beginning of such names and `*`.
-   * @returns The revision of the rules that a write has to name, also if they are not enforced: this member may be the
-   *   last one to hear that they are. Undefined: the cluster is too old for rules.
+   * @param targets `namespace/service` each, or a prefix followed by `*`.
+   * @returns The revision of the rules that a write must carry, even if they are not enforced: this member may be the
+   *   last one to learn that they are. Undefined: the cluster is too old for rules.
    */
   check(method: MethodName, identity: Identity, targets: () => readonly string[] = none): number | undefined {
     const { enforcement, revision } = this.#present();
@@ -155,8 +155,8 @@ export class Access {
   }
 
   /**
-   * What of a pattern the caller may see in a list: names and patterns in order, of which none covers another. A list
-   * reads these alone, so it costs no more than it shows.
+   * The parts of a pattern that the caller may list, as sorted, non-overlapping names and patterns. A listing reads
+   * only these, so its cost is proportional to its result.
    */
   partsSeen({ actor }: Identity, pattern: string, kind: RecordKind = 'service'): readonly string[] {
     if (this.enforcement !== 'on' || this.may(actor, 'read', pattern, kind)) return [pattern];
@@ -181,7 +181,7 @@ export class Access {
 
   /**
    * Whether the caller may renew, use and end a lease: it is theirs, or nobody's, or they may operate everything; or
-   * rights are not enforced. The state must know the lease.
+   * permissions are not enforced. The state must know the lease.
    */
   owns(method: GuardedMethod, { actor, origin = '', uses }: Identity, leaseId: number): boolean {
     const { enforcement } = this;
@@ -204,17 +204,17 @@ export class Access {
     this.#options.onChanged(change);
   }
 
-  /** Why the certificate of a former member counts for nothing; undefined: it counts, or is none of a member. */
+  /** Returns the rejection message if the certificate belongs to a removed member. */
   removalOf({ actor }: Identity): string | undefined {
     const memberId = actor.startsWith(memberPrefix) ? actor.slice(memberPrefix.length) : undefined;
     if (memberId === undefined || this.#options.isRemoved?.(memberId) !== true) return undefined;
     return (
-      `the certificate is that of member ${memberId}, which was removed from the cluster; ` +
-      'use that of a client, or make one for a new member with a new id'
+      `the certificate belongs to member ${memberId}, which was removed from the cluster; ` +
+      'use a client certificate, or create one for a new member with a new id'
     );
   }
 
-  /** Why the stream of this caller must end as time passes. Cheap, since each stream is asked each second. */
+  /** The error that ends a stream after credential expiry or member removal. Cheap: it runs every second per stream. */
   expiryOf(identity: Identity): RollcallError | undefined {
     const { actor, expiresMs } = identity;
     const removal = this.removalOf(identity);
@@ -223,7 +223,7 @@ export class Access {
     return changed(`the credential of ${actor} has expired: open the stream again with another one`);
   }
 
-  /** The same after a change of the rules; undefined: it may go on. */
+  /** Like `expiryOf`, but also rechecks the token and permissions after a rule change. */
   endOf(identity: Identity): RollcallError | undefined {
     const { actor, uses } = identity;
     const again = 'open the stream again';
@@ -239,7 +239,7 @@ export class Access {
       [...uses].some(([method, target]) => {
         return this.#firstRefused(method as MethodName, identity, target === '' ? [] : [target]) !== undefined;
       });
-    return isLost ? changed(`the rights of ${actor} have changed: ${again}`) : undefined;
+    return isLost ? changed(`the permissions of ${actor} have changed: ${again}`) : undefined;
   }
 
   /** Whether the rules allow it, enforced or not. */
@@ -270,15 +270,15 @@ export class Access {
     return uses === undefined ? unauthenticated(message) : changed(message);
   }
 
-  /** Members trust one another, and could write by their own port. */
+  /** Members trust one another, and could write through the peer port anyway. */
   #isTrusted(actor: string): boolean {
     return this.#administrators.has(actor) || actor.startsWith(memberPrefix);
   }
 
-  /** Counts before a refusal: another member may know a right or token that this one has not applied yet. */
+  /** Takes precedence over a denial: this member may not have applied the permission or token yet. */
   lag(): RollcallError | undefined {
     if (this.#options.isBehind?.() !== true) return undefined;
-    const message = 'this member has just started, and does not know all rights yet; ask another one';
+    const message = 'this member has just started, and has not loaded all permissions yet; try another member';
     return new RollcallError('NOT_SERVING', message, { retryAfterMs: 100 });
   }
 
@@ -312,15 +312,15 @@ export class Access {
     if (permission.on === 'anybody') return undefined;
     const { actor, problem = this.#lostCredential(identity) } = identity;
     if (problem !== undefined) return { target: targets[0] ?? '', error: problem };
-    // Whose a lease is, `owns` decides.
+    // Lease ownership is checked by `owns`.
     const verb = 'verb' in permission ? permission.verb : undefined;
     const target = this.#refusedTarget(permission, actor, targets);
     if (target === undefined) return undefined;
     const kind = 'kind' in permission ? permission.kind : 'service';
     const what = [verb ?? 'use', target === everything ? 'everything' : target || `any ${kind}`].join(' ');
-    if (actor !== anonymous) return { target, error: denied(`${actor} has no right to ${what}`) };
-    const hint = 'call with a certificate or a token that has this right';
-    return { target, error: unauthenticated(`without a credential nobody may ${what}: ${hint}`) };
+    if (actor !== anonymous) return { target, error: denied(`${actor} has no permission to ${what}`) };
+    const hint = 'call with a certificate or a token that has this permission';
+    return { target, error: unauthenticated(`a credential is required to ${what}: ${hint}`) };
   }
 
   #refusedTarget(permission: Permission, actor: string, targets: readonly string[]): string | undefined {
@@ -356,12 +356,12 @@ function allows(rule: Rule, verb: Verb, kind: RecordKind): boolean {
   return rule.kind === kind && (rule.verbs.includes(verb) || rule.verbs.includes('admin'));
 }
 
-/** Who administers all services administers the cluster, with every kind of record. */
+/** `admin` on all services grants `admin` on the cluster and every kind of record. */
 function isForEverything({ kind, name, verbs }: Rule): boolean {
   return kind === 'service' && name === everything && verbs.includes('admin');
 }
 
-/** @param target A name, or the beginning of names and `*`: all of them must be covered. */
+/** @param target A name, or a prefix followed by `*`: all matching names must be covered. */
 function covers(pattern: string, target: string): boolean {
   return pattern.endsWith('*') ? target.startsWith(pattern.slice(0, -1)) : target === pattern;
 }
@@ -385,7 +385,7 @@ export function notOwned(leaseId: number): RollcallError {
   return denied(`lease ${leaseId} belongs to another identity`);
 }
 
-/** The client's next attempt gets the precise answer, and succeeds if its credential is renewed. */
+/** The client's next attempt gets the precise error, and succeeds if its credential is renewed. */
 function changed(message: string): RollcallError {
   return new RollcallError('RIGHTS_CHANGED', message, { retryAfterMs: 10 });
 }

@@ -11,12 +11,12 @@ type Judged = Identity | { readonly refusal: string };
 /** A property of the socket itself: HTTP/2 shows it through the proxy object that it gives out for a socket. */
 const connectionId = Symbol('connection id');
 
-/** What `ClientIdentities` calls a connection; '' if it does not know the connection. */
+/** The id that `ClientIdentities` assigned to a connection; '' if it has none. */
 export function connectionIdOf(socket: object | undefined): string {
   return (socket as { readonly [connectionId]?: string } | undefined)?.[connectionId] ?? '';
 }
 
-/** Who is at the far end of each connection of one port. */
+/** The client identity of each connection on one port. */
 export class ClientIdentities {
   readonly #tls: ClientTlsOptions;
   readonly #clock: Clock;
@@ -29,7 +29,7 @@ export class ClientIdentities {
     this.#clock = clock;
   }
 
-  /** Finds out who has opened a connection, and remembers it until the connection closes. */
+  /** Authenticates a connection, and caches the result until it closes. */
   add(socket: Socket): void {
     const id = String(++this.#added);
     Object.assign(socket, { [connectionId]: id });
@@ -42,10 +42,10 @@ export class ClientIdentities {
     return judged !== undefined && 'actor' in judged ? judged : undefined;
   }
 
-  /** Why the connection alone allows no call; undefined: it does. */
+  /** Why the connection does not authenticate its calls; undefined if it does. */
   refusalOf(id: string): string | undefined {
     const judged = this.#identities.get(id);
-    if (judged === undefined) return 'the connection of the client is gone';
+    if (judged === undefined) return 'the client connection is closed';
     if ('refusal' in judged) return judged.refusal;
     const { expiresMs = Infinity } = judged;
     return expiresMs > this.#clock.wallMs() ? undefined : expired(expiresMs);
@@ -55,14 +55,14 @@ export class ClientIdentities {
     const { allowsAnonymous, allowsPlaintext } = this.#tls;
     if (!(socket instanceof TLSSocket)) {
       if (mayBePlaintext(this.#tls, socket)) return { actor: anonymous };
-      return { refusal: 'this member takes TLS only; give the client its ca.crt' };
+      return { refusal: 'this member requires TLS; give the client its ca.crt' };
     }
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) {
       if (allowsAnonymous || allowsPlaintext) return { actor: anonymous };
       return {
         refusal:
-          'this member needs a certificate of the client or a token; an operator makes one: rollcall certs client NAME',
+          'this member needs a client certificate or a token; an operator can create one: rollcall certs client NAME',
       };
     }
     return this.#judgeCertificate(certificate, socket.authorized, String(socket.authorizationError ?? ''));
@@ -73,16 +73,16 @@ export class ClientIdentities {
     if (!isInForce(certificate, this.#clock.wallMs())) return { refusal: expired(expiresMs) };
     const { memberAuthorities } = this.#tls.source.material;
     const member = memberIn(certificate.subjectAltName);
-    // Members ask one another to take them in.
+    // Members call the client port to join the cluster.
     const isOfMember = memberAuthorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey));
     if (member !== undefined && isOfMember) return { actor: `member:${member}`, expiresMs };
-    if (!isAuthorised) return { refusal: `the certificate of the client is not accepted: ${problem}` };
+    if (!isAuthorised) return { refusal: `the client certificate is not accepted: ${problem}` };
     const name = clientIn(certificate.subjectAltName);
     if (name !== undefined) return { actor: `cert:${name}`, expiresMs };
-    return { refusal: 'the certificate of the client names no rollcall://client/NAME' };
+    return { refusal: 'the client certificate has no URI rollcall://client/NAME' };
   }
 }
 
 function expired(atMs: number): string {
-  return `the certificate of the client was valid until ${new Date(atMs).toISOString()}; renew it`;
+  return `the client certificate was valid until ${new Date(atMs).toISOString()}; renew it`;
 }

@@ -4,7 +4,7 @@ import { type Access, unauthenticated } from './access.ts';
 import type { ClientIdentities } from './connections.ts';
 import { anonymous, type Identity } from './identity.ts';
 
-/** Checks the tokens of others, such as those of Kubernetes. */
+/** Verifies tokens from external issuers, such as Kubernetes. */
 export interface JwtVerifier {
   /** Rejects with UNAUTHENTICATED. */
   verify(token: string): Promise<{ readonly issuer: string; readonly subject: string; readonly expiresMs: number }>;
@@ -19,13 +19,13 @@ export interface CredentialsOptions {
   readonly jwt: JwtVerifier | undefined;
 }
 
-/** What a token stands for, or why it counts for nothing. */
+/** A token's identity, or why the token is invalid. */
 export type Verdict = Identity | RollcallError;
 
-/** As an entry of the log has it. */
+/** The limit of the actor field in a log entry. */
 const actorBytesMax = 256;
 
-/** Finds out who calls: by the token of the call, otherwise by the certificate of its connection. */
+/** Authenticates callers: by the token of the call, otherwise by the certificate of its connection. */
 export class Credentials {
   readonly #options: CredentialsOptions;
 
@@ -33,14 +33,14 @@ export class Credentials {
     this.#options = options;
   }
 
-  /** Why a call without a token is refused; undefined: it is not. */
+  /** Why a call without a token is rejected; undefined: it is not. */
   refusalOf(connectionId: string): string | undefined {
     const { access, connections } = this.#options;
     const identity = connections?.identityOf(connectionId);
     return connections?.refusalOf(connectionId) ?? (identity && access?.removalOf(identity));
   }
 
-  /** Checks a token of another issuer. Undefined for any other: `identityOf` needs no time for that. */
+  /** Verifies an external token. Returns undefined for other tokens, which `identityOf` checks synchronously. */
   verify(token: string | undefined): Promise<Verdict> | undefined {
     const { access, jwt } = this.#options;
     if (jwt === undefined || token === undefined || this.#isOurs(token)) return undefined;
@@ -54,10 +54,10 @@ export class Credentials {
   }
 
   /**
-   * Throws UNAUTHENTICATED if neither the connection nor the token counts.
+   * Throws UNAUTHENTICATED if neither the connection nor the token is valid.
    *
-   * @param connectionId As `connectionIdOf` gives it.
-   * @param verified What `verify` has found out about the token.
+   * @param connectionId The result of `connectionIdOf`.
+   * @param verified The result of `verify` for the token.
    */
   identityOf(connectionId: string, token: string | undefined, verified: Verdict | undefined): Identity {
     const refusal = this.refusalOf(connectionId);
@@ -71,11 +71,11 @@ export class Credentials {
     }
     if (!(named instanceof RollcallError)) return named;
     if (refusal !== undefined) throw named;
-    // As long as rights are not enforced, a bad token does no harm.
+    // As long as permissions are not enforced, a bad token does no harm.
     return { ...connected, problem: named };
   }
 
-  /** A token that somebody had before this cluster has no prefix of ours. */
+  /** Imported tokens lack our prefix. */
   #isOurs(token: string): boolean {
     return token.startsWith(tokenPrefix) || this.#options.access?.knows(token) === true;
   }
@@ -97,7 +97,7 @@ export class Credentials {
   }
 }
 
-/** The token in the value of a header `authorization`. */
+/** Extracts the token from an `authorization` header. */
 export function bearerToken(header: string | undefined): string | undefined {
   return header === undefined ? undefined : /^bearer +(\S+)$/i.exec(header)?.[1];
 }
@@ -106,5 +106,5 @@ function jwtIdentity(issuer: string, subject: string, expiresMs: number): Verdic
   const actor = `jwt:${issuer}:${subject}`;
   if (Buffer.byteLength(actor) <= actorBytesMax) return { actor, expiresMs };
   const what = `issuer and subject of the token have more than ${actorBytesMax} bytes together`;
-  return unauthenticated(`${what}; use a certificate, or a token of \`rollcall token create\``);
+  return unauthenticated(`${what}; use a certificate, or a token from \`rollcall token create\``);
 }

@@ -2,32 +2,32 @@ import type { RollcallError } from '../../base/errors.ts';
 
 export const anonymous = 'anonymous';
 
-/** Who calls, as their credential says it. */
+/** The caller, as identified by their credential. */
 export interface Identity {
-  /** With where it comes from: `cert:NAME`, `token:NAME`, `jwt:ISSUER:SUBJECT`, `member:ID`, or `anonymous`. */
+  /** Prefixed by its source: `cert:NAME`, `token:NAME`, `jwt:ISSUER:SUBJECT`, `member:ID`, or `anonymous`. */
   readonly actor: string;
   /** Remote address and port. */
   readonly origin?: string;
   /** When the credential expires, Unix ms. Absent: never. */
   readonly expiresMs?: number;
-  /** Of the token that names the caller. */
+  /** The hash of the caller's token. */
   readonly tokenHash?: string;
-  /** Why a credential of the call does not count. */
+  /** Why the call's credential is invalid. */
   readonly problem?: RollcallError;
-  /** Of a stream: what it was allowed to do, to be checked again when rights change. */
+  /** Streams only: the permissions used so far, which are rechecked when the rules change. */
   readonly uses?: StreamUses;
 }
 
 const usesMax = 1_000;
 
-/** What a stream was allowed to do: a method and a service for each. */
+/** The permissions that a stream has used, as pairs of method and service. */
 export class StreamUses {
   /** It uses the lease of another identity, which only operators may do. */
   hasForeignLease = false;
   readonly #uses = new Map<string, readonly [method: string, target: string]>();
   #isUnchecked = false;
 
-  /** Something was not checked, or it was too much to remember. */
+  /** Some use was not checked, or there were too many to record. */
   get isUnchecked(): boolean {
     return this.#isUnchecked;
   }
@@ -37,7 +37,7 @@ export class StreamUses {
     else this.#uses.set(`${method} ${target}`, [method, target]);
   }
 
-  /** Something was allowed without a look at the rules. */
+  /** Records that a use was allowed without a permission check. */
   leaveUnchecked(): void {
     this.#isUnchecked = true;
   }

@@ -3,7 +3,7 @@ import type * as Jose from 'jose';
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 
-/** Those with a public key. With HS256 and its like, whoever can verify a token can also make one. */
+/** Asymmetric algorithms only. With HS256 and the like, anyone who can verify a token can also forge one. */
 export const jwtAlgorithms: readonly string[] = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA'.split(
   ' ',
 );
@@ -11,27 +11,27 @@ export const jwtAlgorithms: readonly string[] = 'RS256 RS384 RS512 PS256 PS384 P
 export interface JwtBounds {
   /** Characters of a token. */
   readonly tokenUnitsMax: number;
-  /** Verified tokens that are remembered. */
+  /** Verified tokens that are cached. */
   readonly verifiedMax: number;
   /** Different tokens that are being verified or wait for it. */
   readonly underWayMax: number;
-  /** Signatures that are checked at a time: each takes a thread of the pool that syncs of the disk need. */
+  /** Concurrent signature checks: each occupies a pool thread that disk syncs need. */
   readonly atOnceMax: number;
 }
 
 export const jwtBounds: JwtBounds = { tokenUnitsMax: 8_192, verifiedMax: 10_000, underWayMax: 1_024, atOnceMax: 4 };
 
-/** How far the clock of an issuer may be ahead of this one, s. */
+/** Tolerated clock skew, in seconds, of an issuer whose clock is ahead. */
 const aheadMax = 30;
 const retryAfterMs = 1_000;
-/** No date is later. */
+/** The largest valid Date. */
 const dateMsMax = 8.64e15;
 
 /** Where the keys of an issuer come from. */
 export interface KeySource {
   /** The same object until the keys change. Undefined: they could not be read yet. */
   readonly current: Jose.JSONWebKeySet | undefined;
-  /** Reads them again, unless that began within the last 30 s. Resolves once no reading is under way; never rejects. */
+  /** Reloads the keys, at most once per 30 s. Resolves once no reload is in flight; never rejects. */
   reload(): Promise<void>;
 }
 
@@ -40,9 +40,9 @@ export interface JwtIssuer {
   readonly issuer: string;
   /** The claim `aud` must name it. */
   readonly audience: string;
-  /** Some of jwtAlgorithms. */
+  /** A subset of jwtAlgorithms. */
   readonly algorithms: readonly string[];
-  /** The JWK set, as now known. */
+  /** The current JWK set. */
   readonly keys: KeySource;
 }
 
@@ -59,23 +59,23 @@ interface Remembered {
   readonly keys: Jose.JSONWebKeySet;
 }
 
-/** Verifies the tokens of the configured issuers. It remembers hashes of tokens, never a token. */
+/** Verifies the tokens of the configured issuers. It caches hashes of tokens, never a token. */
 export class JwtVerifier {
   readonly #jose: typeof Jose;
   readonly #clock: Clock;
-  readonly #bounds: JwtBounds;
+  readonly #limits: JwtBounds;
   readonly #issuers: ReadonlyMap<string, JwtIssuer>;
   readonly #finders = new WeakMap<Jose.JSONWebKeySet, Jose.JWTVerifyGetKey>();
   /** By the hash of the token, the oldest first. */
   readonly #verified = new Map<string, Remembered>();
-  readonly #underWay = new Map<string, Promise<VerifiedJwt>>();
+  readonly #inFlight = new Map<string, Promise<VerifiedJwt>>();
   readonly #waiting: (() => void)[] = [];
   #atOnce = 0;
 
   private constructor(jose: typeof Jose, issuers: readonly JwtIssuer[], clock: Clock, bounds: JwtBounds) {
     this.#jose = jose;
     this.#clock = clock;
-    this.#bounds = bounds;
+    this.#limits = bounds;
     this.#issuers = new Map(issuers.map((each) => [each.issuer, each]));
   }
 
@@ -85,11 +85,11 @@ export class JwtVerifier {
   }
 
   /**
-   * Rejects with UNAUTHENTICATED and what is wrong with the token, with OVERLOADED if too many others wait, and with
-   * NOT_SERVING if this member has never reached the keys of the issuer: another one may have them.
+   * Rejects with UNAUTHENTICATED for an invalid token, with OVERLOADED if too many are pending, and with NOT_SERVING if
+   * this member has never loaded the issuer's keys: another member may have them.
    */
   async verify(token: string): Promise<VerifiedJwt> {
-    const { tokenUnitsMax, underWayMax } = this.#bounds;
+    const { tokenUnitsMax, underWayMax } = this.#limits;
     if (token.length > tokenUnitsMax) throw refused(`has more than ${tokenUnitsMax} characters`);
     const id = hash('sha256', token, 'base64');
     const known = this.#verified.get(id);
@@ -97,13 +97,13 @@ export class JwtVerifier {
       if (known.jwt.expiresMs > this.#clock.wallMs() && known.keys === known.source.current) return known.jwt;
       this.#verified.delete(id);
     }
-    const begun = this.#underWay.get(id);
+    const begun = this.#inFlight.get(id);
     if (begun !== undefined) return begun;
-    if (this.#underWay.size >= underWayMax) {
+    if (this.#inFlight.size >= underWayMax) {
       throw new RollcallError('OVERLOADED', `${underWayMax} other tokens are being verified`, { retryAfterMs });
     }
-    const verification = this.#verifyNew(token, id).finally(() => this.#underWay.delete(id));
-    this.#underWay.set(id, verification);
+    const verification = this.#verifyNew(token, id).finally(() => this.#inFlight.delete(id));
+    this.#inFlight.set(id, verification);
     return verification;
   }
 
@@ -115,7 +115,7 @@ export class JwtVerifier {
       await issuer.keys.reload();
       const renewed = issuer.keys.current;
       if (renewed === undefined) {
-        throw new RollcallError('NOT_SERVING', 'this member has not reached the keys of the issuer yet', {
+        throw new RollcallError('NOT_SERVING', 'this member has not loaded the keys of the issuer yet', {
           retryAfterMs,
         });
       }
@@ -124,12 +124,12 @@ export class JwtVerifier {
     if (remembered === undefined) throw refused('is signed with a key that its issuer does not publish');
     if (remembered instanceof RollcallError) throw remembered;
     const [oldest] = this.#verified.keys();
-    if (oldest !== undefined && this.#verified.size >= this.#bounds.verifiedMax) this.#verified.delete(oldest);
+    if (oldest !== undefined && this.#verified.size >= this.#limits.verifiedMax) this.#verified.delete(oldest);
     this.#verified.set(id, remembered);
     return remembered.jwt;
   }
 
-  /** By what the token says of itself. Most invalid tokens have expired, and cost no more than this. */
+  /** Uses the unverified claims. Most invalid tokens have expired, and cost no more than this. */
   #issuerOf(token: string): JwtIssuer {
     let claims: Jose.JWTPayload;
     try {
@@ -138,13 +138,13 @@ export class JwtVerifier {
       throw refused('is not a JWT');
     }
     const issuer = this.#issuers.get(String(claims.iss));
-    if (issuer === undefined) throw refused('is of an issuer that is not configured');
-    // jose would allow for clocks that differ here as well.
+    if (issuer === undefined) throw refused('is from an issuer that is not configured');
+    // jose would apply the clock tolerance to expiry too.
     if (Number(claims.exp) * 1_000 <= this.#clock.wallMs()) throw refused('has expired');
     return issuer;
   }
 
-  /** Undefined, or an error: the key of the token may be a newer one. Not every issuer gives its keys an id. */
+  /** Returns undefined or an error if the token may use a newer key. Not every issuer gives its keys an id. */
   async #verifyWith(
     keys: Jose.JSONWebKeySet,
     issuer: JwtIssuer,
@@ -153,7 +153,7 @@ export class JwtVerifier {
     const { audience, algorithms, keys: source } = issuer;
     const finder = this.#finders.get(keys) ?? this.#jose.createLocalJWKSet(keys);
     this.#finders.set(keys, finder);
-    if (this.#atOnce < this.#bounds.atOnceMax) this.#atOnce += 1;
+    if (this.#atOnce < this.#limits.atOnceMax) this.#atOnce += 1;
     else await new Promise<void>((go) => this.#waiting.push(go));
     try {
       const { payload } = await this.#jose.jwtVerify(token, finder, {
@@ -165,7 +165,7 @@ export class JwtVerifier {
         currentDate: new Date(this.#clock.wallMs()),
       });
       const { exp = 0, sub: subject } = payload;
-      if (typeof subject !== 'string' || subject === '') throw refused('has no text as its subject (sub)');
+      if (typeof subject !== 'string' || subject === '') throw refused('has an empty or non-string subject (sub)');
       const expiresMs = Math.min(exp * 1_000, dateMsMax);
       return { jwt: { issuer: issuer.issuer, subject, expiresMs }, source, keys };
     } catch (error) {
@@ -181,7 +181,7 @@ export class JwtVerifier {
     }
   }
 
-  /** In words of our own: the errors of jose carry the claims, so they go no further either. */
+  /** Uses our own messages: jose's errors contain the claims and must not leak. */
   #problemOf(error: unknown, { audience, algorithms }: JwtIssuer): string {
     const { errors } = this.#jose;
     if (error instanceof errors.JWTExpired) return 'has expired';
@@ -191,9 +191,9 @@ export class JwtVerifier {
       return error.claim === 'nbf' ? 'is not valid yet' : `has a malformed claim "${error.claim}"`;
     }
     if (error instanceof errors.JOSEAlgNotAllowed) return `is not signed with ${algorithms.join(' or ')}`;
-    if (error instanceof errors.JWSSignatureVerificationFailed) return 'has a wrong signature';
+    if (error instanceof errors.JWSSignatureVerificationFailed) return 'has an invalid signature';
     if (error instanceof errors.JWKSMultipleMatchingKeys) return 'does not say which key of its issuer signed it (kid)';
-    // Of the token, as all above, or of a key that is too short or broken.
+    // A JOSEError concerns the token; any other error means that the key is too short or corrupt.
     return error instanceof errors.JOSEError ? 'is malformed' : 'cannot be verified with the key of its issuer';
   }
 }

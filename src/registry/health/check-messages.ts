@@ -3,13 +3,14 @@ import { fields, flag, listOf, type Shape, text, varint } from '../../base/encod
 import type { MemberId } from '../../core/raft/types.ts';
 import type { Saying } from './sayings.ts';
 
-// Each second, a member with checked instances asks the leader `checks`: who checks what? Instances go by their keys.
+// Every second, a member with checked instances sends the leader a `checks` request to learn who checks what. Instances
+// are identified by their keys.
 
-/** Most opinions of one question, and most doubts of one answer. The rest follows at once. */
+/** Maximum local statuses per request, and suspected instances per response. The rest follows at once. */
 export const sayingsMax = 1_000;
 /** Far more than a cluster has. */
 const membersMax = 1_000;
-/** Of one member. */
+/** Per member. */
 export const listenersMax = 1_000;
 
 /** An address at which a member listens, without wildcards. */
@@ -18,16 +19,16 @@ export interface Listener {
   readonly port: number;
 }
 
-/** What a member thinks of an instance, if the state says otherwise. */
+/** A member's local status of an instance, reported only if it differs from the replicated state. */
 export interface SaidOpinion {
   readonly incarnation: number;
   readonly specRevision: number;
-  /** As rollcall.v1.CheckFailure numbers it; 0: it works. */
+  /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly failure: number;
 }
 
 export interface ChecksQuestion {
-  /** Of the last answer that arrived. */
+  /** The sequence number of the last response received. */
   readonly mark: number;
   /** This member checks instances. */
   readonly checks: boolean;
@@ -38,11 +39,11 @@ export interface ChecksQuestion {
 
 export interface ChecksAnswer {
   readonly mark: number;
-  /** The leader knows nothing of what this member has said, and says everything anew itself. */
+  /** The leader has no state for this member, so both sides resend everything. */
   readonly isNew: boolean;
-  /** Those that check. Empty: the leader does not know yet, and everything stays as it is. */
+  /** The members that run checks. Empty: the leader does not know yet, and everything stays as it is. */
   readonly members: readonly MemberId[];
-  /** Those of all members. */
+  /** The listen addresses of all members. */
   readonly listeners: readonly Listener[];
   /** Instances that another member finds failing. */
   readonly doubts: readonly Saying<true>[];

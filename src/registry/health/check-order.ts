@@ -2,7 +2,7 @@ import { idHashOf } from '../../base/instances/choose-instances.ts';
 import { mixed } from '../../base/random.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 
-/** The members that check, and which of them checks an instance (rendezvous hashing). */
+/** Assigns instances to the members that run checks, by rendezvous hashing. */
 export class CheckOrder {
   readonly members: readonly MemberId[];
   readonly #hashes: readonly number[];
@@ -16,7 +16,7 @@ export class CheckOrder {
    * The member that checks an instance, and the one that confirms a failure; undefined if there is none. A member that
    * comes or goes changes this only for its own instances.
    *
-   * @param hash Of the key of the instance.
+   * @param hash The hash of the instance key.
    */
   firstTwo(hash: number): readonly [first: MemberId | undefined, second: MemberId | undefined] {
     let [first, second] = [-1, -1];

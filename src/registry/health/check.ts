@@ -9,25 +9,25 @@ type HealthCheck = rollcall.v1.HealthCheck.$Properties;
 
 /** How an instance is checked: all its checks together, with each default filled in. */
 export interface Check {
-  /** What the members find out. Undefined: nothing, the service only reports itself. */
+  /** The active checks that members run. Undefined: the instance has only TTL checks. */
   readonly probes: Probes | undefined;
   /** How long the service may be silent (TTL): the shortest of its checks. Undefined: it does not report. */
   readonly silenceMs: number | undefined;
-  /** How long an instance stays that fails. Undefined: for ever. */
+  /** How long a failing instance stays registered. Undefined: forever. */
   readonly removeAfterMs: number | undefined;
 }
 
-/** They are made together, and the instance works if all of them pass. */
+/** Probes run together, and the instance is healthy if all of them pass. */
 export interface Probes {
   /** In the order of the checks. Never empty. */
   readonly targets: readonly ProbeTarget[];
-  /** The shortest of the checks. */
+  /** The shortest interval among the checks. */
   readonly intervalMs: number;
-  /** The highest of the checks. */
+  /** The highest `rise` among the checks. */
   readonly rise: number;
-  /** The same. */
+  /** The highest `fall` among the checks. */
   readonly fall: number;
-  /** An instance that starts is called once they pass. */
+  /** A starting instance becomes callable once the probes pass. */
   readonly isAwaited: boolean;
 }
 
@@ -39,17 +39,17 @@ const kinds: ReadonlyMap<number, ProbeTarget['kind']> = new Map([
   [CheckKind.CHECK_KIND_HOST, 'host'],
 ]);
 /**
- * Asked by a check of the host if there is no other port: the service `discard` of RFC 863. Hardly any machine has it,
- * so it answers with a refusal, which is enough.
+ * The default port of a host check: `discard` (RFC 863). Hardly any machine listens there, but a refused connection
+ * proves that it is up.
  */
 const anyPort = 9;
-/** Of InstanceSpec, and the byte before it. */
+/** The field number of InstanceSpec.check, and its tag byte. */
 const checkField = 11;
 const checkTag = checkField * 8 + 2;
 
 /**
  * The check of an instance. Undefined: it has none, or none that this version understands. Members of a cluster below
- * feature level 6 store the field without looking at it, so any bytes may be there.
+ * feature level 6 store the field without validating it, so any bytes may be there.
  */
 export function checkOf(view: Uint8Array): Check | undefined {
   if (!mayHaveCheck(view)) return undefined;
@@ -62,8 +62,8 @@ export function checkOf(view: Uint8Array): Check | undefined {
 }
 
 /**
- * Each registration passes here, and most have no check: to read all fields takes much longer. Further checks stand
- * beside a first one, so there is nothing else to look for.
+ * A fast pre-filter: it runs for every registration, and most have no check. Additional checks require a first one, so
+ * one tag is enough to search for.
  */
 export function mayHaveCheck(view: Uint8Array): boolean {
   return view.includes(checkTag);
@@ -81,7 +81,7 @@ function hasCheck(spec: Uint8Array): boolean {
 function completed({ check, endpoints, moreChecks }: rollcall.v1.InstanceSpec): Check | undefined {
   const checks = [check ?? {}, ...moreChecks.slice(0, checkBounds.moreMax)];
   const silences = checks.filter(({ kind }) => kind === CheckKind.CHECK_KIND_TTL);
-  // Those that this version does not understand are left out.
+  // Checks that this version does not understand are left out.
   const probed = checks.flatMap((one) => {
     const target = targetOf(one, endpoints);
     return target === undefined ? [] : [{ one, target }];

@@ -11,16 +11,16 @@ import type { InstanceReader } from './state-follower.ts';
 export interface CheckedInstance {
   readonly name: InstanceName;
   readonly key: string;
-  /** Of the key. */
+  /** The hash of `key`. */
   readonly hash: number;
   readonly incarnation: number;
   /** See specRevisionOf. */
   readonly specRevision: number;
-  /** Undefined: it has none any more, and only its last failure is left. */
+  /** Undefined: the check was removed, and only its recorded failure is left. */
   readonly check: Check | undefined;
-  /** As recorded in the state; 0: it works. */
+  /** As recorded in the state; 0: healthy. */
   readonly failure: number;
-  /** It is to be removed if it goes on to fail for so long. Undefined: it does not fail, or stays. */
+  /** The instance is removed after failing for this long. Undefined: it is healthy, or is never removed. */
   readonly removeAfterMs: number | undefined;
   /** It was registered, or got this check, while this member ran. */
   readonly isNews: boolean;
@@ -34,7 +34,7 @@ const { INSTANCE_STATUS_DOWN: statusDown, INSTANCE_STATUS_STARTING: statusStarti
 /** Follows the instances that are checked. */
 export interface CheckedListener {
   added?(instance: CheckedInstance): void;
-  /** Its spec or the recorded failure, but not what is checked. */
+  /** The spec or the recorded failure changed, but the check did not. */
   changed?(instance: CheckedInstance): void;
   removed?(instance: CheckedInstance): void;
 }
@@ -54,7 +54,7 @@ export class CheckedInstances implements InstanceReader {
   #reading = 0;
   #isWhole = false;
 
-  /** Everything that the state has is here. */
+  /** Whether the scan of the state is complete. */
   get isWhole(): boolean {
     return this.#isWhole;
   }
@@ -75,7 +75,7 @@ export class CheckedInstances implements InstanceReader {
     this.#listeners.push(listener);
   }
 
-  /** Each registration comes here, and most have no check. */
+  /** Runs for every registration, and most have no check. */
   put(name: InstanceName, view: Uint8Array, condition: StoredCondition | undefined, isNews: boolean): void {
     const check = checkOf(view);
     const recorded = condition?.failure ?? 0;

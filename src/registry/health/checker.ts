@@ -17,22 +17,22 @@ export interface CheckerOptions {
   readonly instances: CheckedInstances;
   readonly memberId: () => MemberId;
   readonly probe: Probe;
-  /** This member thinks otherwise of an instance than before, or the state does. Undefined: it does not check it. */
+  /** The local or replicated status may have changed. `failure` is undefined if this member does not check it. */
   readonly onOpinion: (instance: CheckedInstance, failure: number | undefined) => void;
 }
 
 export const checkerBounds = {
-  /** Checks that run at a time; those that are due later wait. */
+  /** Concurrent probes; further ones are queued. */
   probesMax: 500,
   /** Checks that begin in one turn of the event loop: about 8 ms. */
   startsPerTurnMax: 25,
-  /** A changed result is looked at again within this time. */
+  /** A changed result is rechecked within this time. */
   confirmMs: 1_000,
-  /** For so long after a registration the first check decides alone. */
+  /** For this long after a registration, the first result sets the status without confirmation. */
   newMs: 10_000,
 } as const;
 
-/** An instance on this member, which may check it. */
+/** This member's check state for one instance. */
 interface Checking extends DueEntry {
   readonly instance: CheckedInstance;
   readonly probes: Probes;
@@ -41,13 +41,13 @@ interface Checking extends DueEntry {
   opinion: Opinion | undefined;
   last: { readonly atMs: number; readonly failure: number; readonly refused: string } | undefined;
   running: AbortController | undefined;
-  /** This member has seen an answer of its machine, or needs none: only a check of the kind HOST does. */
+  /** The host has responded to this member at least once. Always true without a HOST check. */
   hasAnswered: boolean;
 }
 
 /**
- * Checks the instances that this member is to check. Every member looks at each instance once an interval, and leaves
- * it alone if others check it: when the members change, nothing has to be planned anew, and the checks stay spread.
+ * Runs the checks assigned to this member. Every member visits each instance once per interval and skips those assigned
+ * to others, so a membership change needs no rescheduling and the checks stay spread out.
  */
 export class Checker implements ChecksReport {
   readonly #options: CheckerOptions;
@@ -55,7 +55,7 @@ export class Checker implements ChecksReport {
   readonly #wheel: DueWheel<Checking>;
   /** Keys of instances that another member finds failing. */
   readonly #doubted = new Set<string>();
-  /** Due, and without a place among those that run. */
+  /** Checks that are due and wait for a free slot. */
   readonly #waiting = new Set<Checking>();
   #running = 0;
   #isStarting = false;
@@ -66,22 +66,22 @@ export class Checker implements ChecksReport {
     this.#wheel = new DueWheel(options.clock, (checking) => this.#due(checking));
     options.instances.listen({
       added: (instance) => this.#add(instance),
-      changed: (instance) => this.#tell(instance),
+      changed: (instance) => this.#notify(instance),
       removed: (instance) => this.#remove(instance),
     });
   }
 
-  /** Instances that some member checks; those of the kind TTL are not among them. */
+  /** The number of instances that any member probes, which excludes those with only TTL checks. */
   get size(): number {
     return this.#checkings.size;
   }
 
-  /** The members that check from now on. */
+  /** Sets the members that run checks. */
   setMembers(members: readonly MemberId[]): void {
     if (members.join() !== this.#order.members.join()) this.#order = new CheckOrder(members);
   }
 
-  /** Another member finds an instance failing, or does not any more. */
+  /** Records whether another member finds the instance failing. */
   setDoubted(key: string, isDoubted: boolean): void {
     if (!isDoubted) {
       this.#doubted.delete(key);
@@ -90,13 +90,13 @@ export class Checker implements ChecksReport {
     this.#doubted.add(key);
     const instance = this.#options.instances.get(key);
     const checking = instance && this.#checkings.get(instance);
-    // Otherwise it is being checked already.
+    // Without a slot, it is already being checked.
     if (checking?.slot === undefined) return;
     this.#wheel.remove(checking);
     this.#schedule(checking, 0);
   }
 
-  /** The leader has changed: it says anew what is doubted. */
+  /** Called after a leader change: the new leader resends the suspected instances. */
   forgetDoubts(): void {
     this.#doubted.clear();
   }
@@ -146,14 +146,14 @@ export class Checker implements ChecksReport {
     this.#options.onOpinion(instance, undefined);
   }
 
-  #tell(instance: CheckedInstance): void {
+  #notify(instance: CheckedInstance): void {
     const checking = this.#checkings.get(instance);
     if (checking !== undefined) this.#options.onOpinion(instance, checking.opinion?.failure);
   }
 
   /**
-   * The first member in the order checks; the second one too while the instance fails, or may, and until it has seen an
-   * answer that it needs once the first member is gone.
+   * The primary member always checks. The secondary checks while the instance is failing or suspected, and until the
+   * host has responded to it once, which it needs in order to take over.
    */
   #isOwn({ hasAnswered: isKnown, instance: { failure, hash, key } }: Checking): boolean {
     const [first, second] = this.#order.firstTwo(hash);
@@ -169,13 +169,13 @@ export class Checker implements ChecksReport {
     }
     if (checking.opinion !== undefined) {
       checking.opinion = checking.last = undefined;
-      this.#tell(checking.instance);
+      this.#notify(checking.instance);
     }
     checking.dueMs = this.#options.clock.monotonicMs() + this.#varied(checking.probes.intervalMs);
     return true;
   }
 
-  /** If thousands are due at once, calls of clients come in between. */
+  /** Starts checks in batches, so that thousands of them do not block client calls. */
   #startSoon(): void {
     if (this.#isStarting || this.#waiting.size === 0 || this.#running >= checkerBounds.probesMax) return;
     this.#isStarting = true;
@@ -196,14 +196,14 @@ export class Checker implements ChecksReport {
     const { targets } = checking.probes;
     this.#running += targets.length;
     const running = new AbortController();
-    // Node expects that fewer wait for one signal.
+    // Avoids Node's MaxListenersExceededWarning.
     if (targets.length > 1) setMaxListeners(0, running.signal);
     checking.running = running;
     const found = await probeAll(this.#options, targets, running.signal);
     this.#running -= targets.length;
     checking.running = undefined;
     checking.hasAnswered ||= hasAnswered(found);
-    // A member that doubts has seen an answer.
+    // If another member reports a failure, the host has responded to that member before.
     const isHostKnown = checking.hasAnswered || this.#doubted.has(checking.instance.key);
     if (!running.signal.aborted) this.#judge(checking, together(found, isHostKnown));
     this.#startSoon();
@@ -213,7 +213,7 @@ export class Checker implements ChecksReport {
     const { instance, probes } = checking;
     const { intervalMs } = probes;
     const { confirmMs, newMs } = checkerBounds;
-    // A member that is always late must not check more often for it.
+    // Keep the normal interval, so that an overloaded member does not check more often.
     if ('unknown' in probed) return this.#schedule(checking, this.#varied(intervalMs));
     const { failure, refused } = 'refused' in probed ? { ...probed, failure: 0 } : { ...probed, refused: '' };
     const atMs = this.#options.clock.monotonicMs();
@@ -222,9 +222,9 @@ export class Checker implements ChecksReport {
     const isNew = atMs - checking.addedMs <= newMs;
     const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
     checking.opinion = opinionAfter(before, failure, probes);
-    this.#tell(instance);
+    this.#notify(instance);
     if (checking.opinion.against > 0) this.#schedule(checking, this.#varied(Math.min(intervalMs, confirmMs) * 0.9));
-    // The first ones come together: after a start, or after many registrations at once.
+    // Spread out first checks, which come in bursts after a start or a bulk registration.
     else this.#schedule(checking, isFirst ? this.#drawn(intervalMs) : this.#varied(intervalMs));
   }
 
@@ -233,7 +233,7 @@ export class Checker implements ChecksReport {
     this.#wheel.add(checking);
   }
 
-  /** Up to a tenth more or less, so that checks which came together drift apart. */
+  /** Adds up to 10% of jitter either way, so that simultaneous checks drift apart. */
   #varied(ms: number): number {
     return ms * 0.9 + this.#drawn(ms * 0.2);
   }

@@ -11,29 +11,29 @@ import {
 import { CheckOrder } from './check-order.ts';
 import { Sayings } from './sayings.ts';
 
-/** A member as the leader hears it. */
+/** The leader's state for one member. */
 interface HeardMember {
   heardTick: number;
   checks: boolean;
   listeners: readonly Listener[];
   readonly doubts: Sayings<true>;
-  /** The conversation with it began with its last question. */
+  /** The member's last request started a new exchange. */
   isNew: boolean;
-  /** Of the last answer that it was sent, and of the last one that it has heard. */
+  /** Sequence numbers of the last response sent and the last one acknowledged. */
   sentMark: number;
   heardMark: number;
 }
 
 export interface CheckingMembersOptions {
-  /** Marks of another leader are never above this. */
+  /** The first sequence number, chosen so as not to collide with those of other leaders. */
   readonly firstMark: number;
-  /** A member that was not heard for longer does not check. */
+  /** A member that is silent for longer gets no checks assigned. */
   readonly silentTicksMax: number;
-  /** What is said of an instance has changed. */
+  /** Called when a reported status of the instance changes. */
   readonly onOpinion: (key: string) => void;
 }
 
-/** What the leader hears from the members that check, and tells them. It lasts as long as the leader leads. */
+/** The leader's side of the exchange with the members that run checks. It lasts for one term. */
 export class CheckingMembers {
   readonly #options: CheckingMembersOptions;
   readonly #members = new Map<MemberId, HeardMember>();
@@ -53,7 +53,7 @@ export class CheckingMembers {
     return this.#order;
   }
 
-  /** A member thinks otherwise of the instance than the state. */
+  /** Whether some member's local status differs from the replicated one. */
   isDisputed(key: string): boolean {
     return this.#opinions.has(key);
   }
@@ -75,12 +75,12 @@ export class CheckingMembers {
     return member === undefined ? undefined : this.#opinions.get(key)?.get(member);
   }
 
-  /** Another member finds the instance failing, so this one is to check it at once. Undefined: none. */
+  /** Asks one member to confirm a suspected failure at once; undefined clears the request. */
   setDoubted(key: string, asked: MemberId | undefined): void {
     for (const [id, { doubts }] of this.#members) doubts.say(key, id === asked ? true : undefined);
   }
 
-  /** Counts who checks now. True: they are others than before. */
+  /** Recomputes which members run checks. Returns true if they changed. */
   count(nowTick: number): boolean {
     const isHeard = ({ heardTick }: HeardMember): boolean => nowTick - heardTick <= this.#options.silentTicksMax;
     const members = [...this.#members].filter(([, member]) => member.checks && isHeard(member)).map(([id]) => id);
@@ -94,7 +94,7 @@ export class CheckingMembers {
     const known = this.#members.get(from);
     const isNew = known === undefined || (mark !== known.sentMark && mark !== known.heardMark);
     const member = isNew ? this.#meet(from) : known;
-    // Of a new conversation the member says everything again.
+    // In a new exchange, the member resends everything anyway.
     for (const { key, value } of isNew ? [] : opinions) this.#hear(from, key, value);
     if (mark === member.sentMark) member.doubts.heard();
     member.heardMark = mark;
@@ -108,9 +108,9 @@ export class CheckingMembers {
   }
 
   /**
-   * The answer to what was heard last from a member.
+   * The response to a member's last request.
    *
-   * @param isReady Enough members were heard to say who checks.
+   * @param isReady Enough members have reported to assign the checks.
    */
   answer(to: MemberId, isReady: boolean): ChecksAnswer {
     const member = must(this.#members.get(to), 'member that was heard');
@@ -126,7 +126,7 @@ export class CheckingMembers {
     };
   }
 
-  /** Whatever was said before, either side says again. */
+  /** Starts a new exchange, in which both sides resend everything. */
   #meet(id: MemberId): HeardMember {
     for (const key of this.#opinions.keys()) this.#hear(id, key, undefined);
     const member: HeardMember = {

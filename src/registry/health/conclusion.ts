@@ -1,29 +1,29 @@
-/** What the leader makes of the members' opinions. */
+/** The leader's decision, based on the members' local statuses. */
 export interface Conclusion {
-  /** To be written to the state: a failure, or 0 for one that works again. Undefined: nothing has changed. */
+  /** To be written to the state: a failure, or 0 for a recovery. Undefined: nothing has changed. */
   readonly verdict?: number;
-  /** The member that is to check at once, since the other one finds the instance failing. */
+  /** The member that must check at once, since the other one finds the instance failing. */
   readonly asked?: 'first' | 'second';
 }
 
-/** What the two members that may check an instance think, if the state says otherwise. */
+/** The local statuses from an instance's two assigned members, where they differ from the replicated state. */
 export interface Opinions {
-  /** As rollcall.v1.CheckFailure numbers it; 0: it works. */
+  /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly first: number | undefined;
   readonly second: number | undefined;
-  /** How many members check at all. */
+  /** The number of members that run checks. */
   readonly members: number;
 }
 
 /**
- * An instance fails if two members find so, or the only one that checks. It works again as soon as one member finds so:
- * if another one cannot reach it, the trouble lies between the two.
+ * An instance is failing if two members agree, or if the only checking member says so. It recovers as soon as one
+ * member finds it healthy: if the other cannot reach it, the network between them is at fault.
  *
- * @param recorded The failure in the state; 0: it works.
+ * @param recorded The failure in the state; 0: healthy.
  */
 export function conclude(recorded: number, { first, members, second }: Opinions): Conclusion {
   if (recorded > 0) {
-    // If no member checks, none would ever find out that it works again.
+    // If no member runs checks, a recovery would never be detected.
     return first === 0 || second === 0 || members === 0 ? { verdict: 0 } : {};
   }
   const [firstFails, secondFails] = [(first ?? 0) > 0, (second ?? 0) > 0];

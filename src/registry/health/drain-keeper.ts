@@ -23,7 +23,7 @@ export interface DrainKeeperOptions extends DutyParts {
 }
 
 const lookEveryMs = 1_000;
-/** So long a member has to mark the instances of a drain that it has changed. */
+/** Grace period for the member that changed a drain to mark its instances. */
 const patienceMs = 5_000;
 /**
  * A drain lasts from its commit, whose time the log does not have, so a leader counts from when it first sees it. Each
@@ -34,26 +34,26 @@ const lateMsMax = 30_000;
 /** A service with drains or a route, or with marks of former ones. */
 interface Kept {
   readonly name: ServiceName;
-  /** Differs whenever its drains or its route do. */
+  /** A fingerprint of its drains and route. */
   drains: string;
-  /** Its instances are to be marked then; undefined: they are marked. */
+  /** When to mark its instances; undefined: they are marked. */
   dueTick: number | undefined;
 }
 
 /**
- * Ends drains whose time is over, and marks the instances of each service whose drains or route have changed: the
+ * Removes expired drains, and marks the instances of each service whose drains or route have changed: the
  * member that has changed them may have stopped before it was done.
  */
 export class DrainKeeper implements Duty {
   readonly #options: DrainKeeperOptions;
   readonly #services = new Map<string, Kept>();
-  /** For each drain with an end, its last tick as this member counts. */
+  /** The last local tick of each drain that has an expiry. */
   #lastTicks = new Map<string, number>();
   #leads = false;
   #isBusy = false;
   #nowTick = 0;
   #nextLookTick = 0;
-  /** Since when no entry has carried time. */
+  /** The tick at which replicated time last advanced. */
   #appliedTick = 0;
 
   constructor(options: DrainKeeperOptions) {
@@ -70,7 +70,7 @@ export class DrainKeeper implements Duty {
   }
 
   applied(): void {
-    // The present tick is not over, and counts for nothing.
+    // The current tick is incomplete, so it does not count.
     this.#appliedTick = this.#nowTick + 1;
   }
 
@@ -85,7 +85,7 @@ export class DrainKeeper implements Duty {
     this.#isBusy = true;
     this.#work(ended, due)
       .catch((error: unknown) => {
-        // What is not done is found again with the next look.
+        // The next scan finds any unfinished work.
         if (!(error instanceof RollcallError)) throw error;
       })
       .finally(() => {
@@ -93,7 +93,7 @@ export class DrainKeeper implements Duty {
       });
   }
 
-  /** Takes note of what has changed, and returns the drains whose time is over. */
+  /** Records changes, and returns the expired drains. */
   #look(): ServiceDrain[] {
     const { drained, state, tickMs } = this.#options;
     const { replicatedTimeMs } = state().position;

@@ -15,7 +15,7 @@ export class DrainedServices implements InstanceReader {
     return this.#services.values();
   }
 
-  /** What is noted in vain costs the next leader one command. */
+  /** A false positive costs the next leader one command. */
   put(name: InstanceName, _view: Uint8Array, condition: StoredCondition | undefined): void {
     if (condition?.drain !== undefined) this.#services.set(serviceKey(name), name);
   }

@@ -2,10 +2,9 @@ import { peerMessage } from '../../base/encoding/peer-message.ts';
 import { fields, listOf, text, varint } from '../../base/encoding/record-shape.ts';
 import type { CheckReport } from './types.ts';
 
-// The question `explain` of one member to another: what does it know of these instances besides the replicated state?
-// Ages are in whole milliseconds.
+// The `explain` request fetches another member's unreplicated data about instances. Ages are whole milliseconds.
 
-/** Ids of one question; an answer has at most one lease and one check for each. */
+/** Ids per request; the response has at most one lease and one check for each. */
 export const explainedIdsMax = 1_000;
 
 export interface ExplainQuestion {
@@ -15,7 +14,7 @@ export interface ExplainQuestion {
 }
 
 export interface ExplainedLease {
-  /** Of the instance. */
+  /** The instance id. */
   readonly id: string;
   readonly ttlMs: number;
   /** Since the last renewal, or since this leader took over. */
@@ -25,7 +24,7 @@ export interface ExplainedLease {
 export interface ExplainAnswer {
   /** Only the leader has any. */
   readonly leases: readonly ExplainedLease[];
-  /** Of the instances that the answering member checks. */
+  /** Results for the instances that the responding member checks. */
   readonly checks: readonly CheckReport[];
 }
 

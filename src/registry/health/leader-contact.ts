@@ -21,18 +21,18 @@ export interface LeaderContactOptions {
   readonly listeners: () => readonly Listener[];
   /** Whether this member checks instances. */
   readonly checks: boolean;
-  /** While it says no, the leader is not asked. */
+  /** No requests are sent while this returns false. */
   readonly isNeeded: () => boolean;
   readonly onAnswer: (answer: ChecksAnswer) => void;
 }
 
 const everyMs = 1_000;
-/** The same while there is something new to say. */
+/** The interval while there are unsent changes. */
 const newsEveryMs = 200;
 
 /**
- * Tells the leader each second what this member thinks of the instances that it checks, and hears who checks. News go
- * sooner. Without checked instances, it is silent.
+ * Reports this member's local statuses to the leader every second, sooner after a change, and learns which members run
+ * checks. It is idle while there are no checked instances.
  */
 export class LeaderContact {
   readonly #options: LeaderContactOptions;
@@ -41,7 +41,7 @@ export class LeaderContact {
   );
   #mark = 0;
   #timer: Timer | undefined;
-  /** The next question comes within `newsEveryMs`, or is under way. */
+  /** The next request is due within `newsEveryMs`, or is in flight. */
   #isSoon = false;
   #isStopped = false;
 
@@ -49,7 +49,7 @@ export class LeaderContact {
     this.#options = options;
   }
 
-  /** Begins to ask, if it is needed. */
+  /** Starts polling, if needed. */
   start(): void {
     if (this.#timer === undefined && !this.#isStopped && this.#options.isNeeded()) this.#askIn(0);
   }
@@ -59,7 +59,7 @@ export class LeaderContact {
     this.#timer?.cancel();
   }
 
-  /** @param failure What this member thinks; undefined: it does not check the instance. */
+  /** @param failure The local status; undefined: this member does not check the instance. */
   say({ failure: recorded, incarnation, key, specRevision }: CheckedInstance, failure: number | undefined): void {
     const isKnown = failure === undefined || failure > 0 === recorded > 0;
     this.#opinions.say(key, isKnown ? undefined : { incarnation, specRevision, failure });

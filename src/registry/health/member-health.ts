@@ -29,7 +29,7 @@ export interface MemberHealthOptions {
   readonly tasks?: readonly (Duty & InstanceReader)[];
 }
 
-/** All that a member does to find out which instances work, as one of many and as the leader. */
+/** Wires up a member's health checking: its own probes, and its tasks as the leader. */
 export class MemberHealth implements ChecksReport, HealthReports {
   readonly #options: MemberHealthOptions;
   readonly #instances = new CheckedInstances();
@@ -68,7 +68,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     );
   }
 
-  /** What this member does while it leads. */
+  /** The leader tasks. */
   duties(parts: DutyParts): readonly Duty[] {
     const { random, replica } = this.#options;
     const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];

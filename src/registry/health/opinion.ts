@@ -1,13 +1,13 @@
-/** What a member thinks of an instance after its last checks. */
+/** One member's local status of an instance, based on its recent checks. */
 export interface Opinion {
-  /** As rollcall.v1.CheckFailure numbers it; 0: it works. */
+  /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly failure: number;
-  /** Checks in a row that found the opposite. */
+  /** Consecutive checks with the opposite result. */
   readonly against: number;
 }
 
 /**
- * The opinion after another check.
+ * The local status after another check.
  *
  * @param before Undefined: this check decides alone.
  * @param rise Passes in a row until a failing instance works again.

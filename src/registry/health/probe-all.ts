@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Probe, ProbeResult, ProbeTarget } from './probe.ts';
 
-/** A check that ends later than this after its time has measured a pause of this member. */
+/** A probe that overruns its timeout by more than this indicates that this member stalled. */
 const lateMs = 250;
 
 export interface Probed {
@@ -9,7 +9,7 @@ export interface Probed {
   readonly result: ProbeResult;
 }
 
-/** Probes all targets of an instance at the same time. What it returns is in their order. */
+/** Probes all targets of an instance concurrently. The results are in target order. */
 export function probeAll(
   { clock, probe }: { readonly clock: Clock; readonly probe: Probe },
   targets: readonly ProbeTarget[],
@@ -19,23 +19,23 @@ export function probeAll(
   return Promise.all(
     targets.map(async (target) => {
       const result = await probe(target, signal);
-      // The answer may have come in time, and waited in the socket meanwhile.
+      // The response may have come in time, and waited in the socket meanwhile.
       const isLate = clock.monotonicMs() - startMs > target.timeoutMs + lateMs;
       return { kind: target.kind, result: isLate ? { unknown: 'this member stood still' } : result };
     }),
   );
 }
 
-/** The machine of the instance has answered. */
+/** Whether a host probe got a response. */
 export function hasAnswered(probed: readonly Probed[]): boolean {
   return probed.some(({ kind, result }) => kind === 'host' && 'failure' in result && result.failure === 0);
 }
 
 /**
- * What the probes of an instance say of it: the first failure, or that it works if all of them pass.
+ * Combines an instance's probe results: the first failure, or healthy if all pass.
  *
- * @param isHostKnown Its machine has answered once. Otherwise something may keep all members from it, and its silence
- *   says nothing.
+ * @param isHostKnown The host has responded before. If not, a failed host probe is ignored, since a firewall may block
+ * all members.
  */
 export function together(probed: readonly Probed[], isHostKnown: boolean): ProbeResult {
   const results = probed

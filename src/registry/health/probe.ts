@@ -1,13 +1,13 @@
 import type { TargetProblem } from '../../daemon/net/targets.ts';
 
-/** What to check of an instance, and how. */
+/** The address and parameters of one probe. */
 export interface ProbeTarget {
-  /** `host`: whether the machine answers, even if it refuses the connection. */
+  /** `host`: whether the machine responds, even if it refuses the connection. */
   readonly kind: 'tcp' | 'http' | 'grpc' | 'host';
   /** An IP address or a host name. */
   readonly address: string;
   readonly port: number;
-  /** HTTP and gRPC only: what the server is called by. Empty: the address. */
+  /** HTTP and gRPC only: the Host header or authority. Empty: the address. */
   readonly host: string;
   /** HTTP only. */
   readonly path: string;
@@ -15,10 +15,10 @@ export interface ProbeTarget {
   readonly grpcService: string;
   /** HTTP and gRPC only. */
   readonly tls: boolean;
-  /** With TLS only: the name to ask for. Empty: what the server is called by. */
+  /** TLS only: the SNI name. Empty: `host`, or else the address. */
   readonly tlsName: string;
   readonly timeoutMs: number;
-  /** HTTP only, and the same for the rest. Nothing in it can end a line. */
+  /** HTTP only, like the fields below. Method and headers contain no line breaks. */
   readonly method: string;
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** Empty: none. */
@@ -26,16 +26,16 @@ export interface ProbeTarget {
 }
 
 export type ProbeResult =
-  /** A CheckFailure; 0: it works. */
+  /** A CheckFailure; 0: healthy. */
   | { readonly failure: number }
   /** No address of the target may be checked, so none was. */
   | { readonly refused: TargetProblem }
-  /** Says nothing of the target, and why: it was aborted, nobody answers lookups, or this machine is out of sockets. */
+  /** Inconclusive, with the reason: the probe was aborted, DNS is down, or this machine is out of sockets. */
   | { readonly unknown: string };
 
 /**
- * Checks a target once. Never rejects, and ends within the time of the target.
+ * Checks a target once. Never rejects, and ends within the target's timeout.
  *
- * @param signal Of the probes of one instance: Node warns of a signal on which many wait.
+ * @param signal One per instance, because Node warns about a signal with many listeners.
  */
 export type Probe = (target: ProbeTarget, signal?: AbortSignal) => Promise<ProbeResult>;

@@ -7,15 +7,15 @@ export interface RemovalsOptions extends Pick<DutyParts, 'propose' | 'tickMs'> {
 }
 
 const lookEveryMs = 5_000;
-/** Among so many instances, a failure of most is no fault of theirs. */
+/** With at least this many instances, a failing majority is treated as a network outage. */
 const instancesMin = 10;
-/** Of one look: a cluster in trouble has other work. */
+/** Per scan: a cluster in trouble has other work. */
 const removedMax = 100;
 
-/** Removes persistent instances whose check has failed for as long as they allow. */
+/** Removes persistent instances whose check has failed for their `removeAfterMs`. */
 export class Removals implements Duty {
   readonly #options: RemovalsOptions;
-  /** Since which tick they fail, as far as this leader knows. */
+  /** The tick at which this leader first saw each instance failing. */
   readonly #failing = new Map<CheckedInstance, number>();
   #leads = false;
   #isBusy = false;
@@ -39,7 +39,7 @@ export class Removals implements Duty {
   }
 
   applied(): void {
-    // The instances say what has changed.
+    // Changes arrive through the instance listener.
   }
 
   tick(nowTick: number): void {
@@ -64,7 +64,7 @@ export class Removals implements Duty {
     else if (!this.#failing.has(instance)) this.#failing.set(instance, this.#nowTick);
   }
 
-  /** A line that is cut looks as if everything behind it had failed. */
+  /** A network partition looks as if every instance behind it had failed. */
   #isOutage(): boolean {
     const { instances } = this.#options;
     let failing = 0;

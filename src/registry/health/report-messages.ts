@@ -3,13 +3,13 @@ import { fields, flag, text, variant, varint } from '../../base/encoding/record-
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import type { HealthReport } from './types.ts';
 
-// The question `health`: a member takes the report of a service to the leader.
+// The `health` request: a member forwards a service's TTL report to the leader.
 
-/** Why the leader does not take a report. */
+/** Why the leader rejects a report. */
 export type ReportProblem =
   /** The instance is not registered. */
   | { readonly kind: 'absent' }
-  /** It has no check, or one that is no business of the service. */
+  /** The instance has no TTL check. */
   | { readonly kind: 'other-check' }
   | { readonly kind: 'other-incarnation'; readonly incarnation: number };
 

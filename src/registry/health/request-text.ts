@@ -1,9 +1,9 @@
-// What a check may put into a request. Nothing of it can end a line, so a check cannot send headers or requests that it
-// does not have. Older members store checks without looking at them: members ask here again before they use one.
+// Validates the parts of a check's HTTP request. Line breaks are rejected, to prevent header and request injection.
+// Older members store checks unvalidated, so each check is validated again before use.
 
 /** A token of RFC 9110 section 5.6.2. */
 const token = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
-/** Headers that the member sets: they say where a request ends, and whom it is for. */
+/** Headers that the member sets, because they control framing and routing. */
 const ownHeaders: ReadonlySet<string> = new Set(['host', 'connection', 'content-length', 'transfer-encoding']);
 
 /** May be empty. */
@@ -15,7 +15,6 @@ export function isHeaderName(text: string): boolean {
   return token.test(text) && !isOwnHeader(text);
 }
 
-/** Members set it themselves. */
 export function isOwnHeader(name: string): boolean {
   return ownHeaders.has(name.toLowerCase());
 }
@@ -25,7 +24,7 @@ export function isHeaderValue(text: string): boolean {
   return /^[ -~]*$/.test(text);
 }
 
-/** The same without spaces. */
+/** Printable ASCII without spaces; may be empty. */
 export function isVisible(text: string): boolean {
   return /^[!-~]*$/.test(text);
 }

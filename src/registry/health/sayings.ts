@@ -1,38 +1,35 @@
-/** What is said about one thing. */
+/** A change to one key. */
 export interface Saying<Value> {
   readonly key: string;
-  /** Undefined: what was said before is taken back. */
+  /** Undefined: the key was deleted. */
   readonly value: Value | undefined;
 }
 
-/**
- * What one member says to another about many things, by their keys. Only changes travel, and they travel again until
- * the other one has heard them.
- */
+/** Replicates a map to a peer. Only changes are sent, and they are resent until the peer acknowledges them. */
 export class Sayings<Value> {
   readonly #isSame: (a: Value, b: Value) => boolean;
   readonly #said = new Map<string, Value>();
-  /** Changes that the other one has not heard. */
+  /** Unacknowledged changes. */
   readonly #unheard = new Map<string, Value | undefined>();
-  /** Those of the last message. */
+  /** The changes in the last message. */
   #sent: readonly Saying<Value>[] = [];
 
   constructor(isSame: (a: Value, b: Value) => boolean) {
     this.#isSame = isSame;
   }
 
-  /** There is more to say than what was sent last. */
+  /** Whether more changes are pending than the last message held. */
   get hasMore(): boolean {
     return this.#unheard.size > this.#sent.length;
   }
 
-  /** @param value Undefined: there is nothing to say about it any more. */
+  /** @param value Undefined deletes the key. */
   say(key: string, value: Value | undefined): void {
     const before = this.#said.get(key);
     if (value === undefined ? before === undefined : before !== undefined && this.#isSame(before, value)) return;
     if (value === undefined) this.#said.delete(key);
     else this.#said.set(key, value);
-    // Behind the others, so that one that changes all the time does not hold them up.
+    // Move it to the back, so that a flapping key does not starve the others.
     this.#unheard.delete(key);
     this.#unheard.set(key, value);
   }
@@ -48,13 +45,13 @@ export class Sayings<Value> {
     return sent;
   }
 
-  /** The other one has heard the last message. */
+  /** The peer has acknowledged the last message. */
   heard(): void {
     for (const { key, value } of this.#sent) if (this.#unheard.get(key) === value) this.#unheard.delete(key);
     this.#sent = [];
   }
 
-  /** The other one has forgotten everything. */
+  /** The peer has lost its state: resend everything. */
   startAnew(): void {
     this.#sent = [];
     this.#unheard.clear();

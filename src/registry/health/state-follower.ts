@@ -8,15 +8,15 @@ import { walkServices, walkViews } from '../../core/state-machine/walk-state.ts'
 import { nameOf } from '../../core/watch/view-reader.ts';
 import { mayHaveCheck } from './check.ts';
 
-/** Keeps something of some instances, such as those that are checked, or that operators have taken out. */
+/** Tracks a subset of the instances, such as those that are checked or drained. */
 export interface InstanceReader {
   /** @param isNews It changed just now; otherwise it was found in the state. */
   put(name: InstanceName, view: Uint8Array, condition: StoredCondition | undefined, isNews: boolean): void;
-  /** It was removed, or is none of these. */
+  /** The instance was removed, or is not in the subset. */
   gone?(name: InstanceName): void;
-  /** The state was replaced: each of them in it is put again, between changes of others. */
+  /** The state was replaced: a rescan puts each instance again, interleaved with live changes. */
   rereads?(): void;
-  /** All were put: what was not is gone. */
+  /** The rescan is complete: any instance that it did not put is gone. */
   hasReread?(): void;
 }
 
@@ -24,17 +24,17 @@ export interface StateFollowerOptions {
   readonly replica: Pick<Replica, 'state' | 'onApplied' | 'onReplaced'>;
   readonly clock: Clock;
   readonly readers: readonly InstanceReader[];
-  /** Which instances the readers keep something of, besides those with a condition. Default: those with a check. */
+  /** Which instances the readers track, besides those with a condition. Default: those with a check. */
   readonly isOfInterest?: (view: Uint8Array) => boolean;
 }
 
 /** Instances and services that are read in one turn of the event loop: about 1 ms. */
 const readPerTurnMax = 1_000;
 
-/** Gives these instances to those who keep something of them: first what is in the state, then each change. */
+/** Feeds instances to the readers: first a scan of the state, then each change. */
 export class StateFollower {
   readonly #options: StateFollowerOptions;
-  /** Of the state that is read now. */
+  /** The scan in progress. */
   #reading: Iterator<number> | undefined;
 
   constructor(options: StateFollowerOptions) {
@@ -50,7 +50,7 @@ export class StateFollower {
     replica.onReplaced(() => this.read());
   }
 
-  /** False: it is of no interest. Most are, so their names are not even read. */
+  /** Returns false for an untracked instance. Most are untracked, so their names are not even decoded. */
   #put(nameOf: () => InstanceName, view: Uint8Array, isNews: boolean): boolean {
     const condition = storedConditionOf(view);
     const { isOfInterest = mayHaveCheck } = this.#options;

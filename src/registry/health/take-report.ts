@@ -4,7 +4,7 @@ import { instanceKey } from './checked-instances.ts';
 import { reportAnswer, reportQuestion } from './report-messages.ts';
 import type { HealthReport } from './types.ts';
 
-/** Takes the report of a service to the leader. As HealthReports.report. */
+/** Forwards a TTL report to the leader. See HealthReports.report. */
 export async function takeReport(
   replica: Pick<Replica, 'ask' | 'electionTimeoutMs' | 'status'>,
   report: HealthReport,
@@ -21,7 +21,7 @@ export async function takeReport(
     case 'other-check':
       throw new RollcallError(
         'INVALID_FIELD',
-        `key.id: ${name} has no check of the kind TTL; register it with one to report its health`,
+        `key.id: ${name} has no TTL check; register it with one to report its health`,
         { field: 'key.id' },
       );
     case 'other-incarnation':
@@ -29,7 +29,7 @@ export async function takeReport(
         field: 'incarnation',
       });
     case undefined:
-      throw new RollcallError('NO_LEADER', 'no leader has taken the report', {
+      throw new RollcallError('NO_LEADER', 'no leader has accepted the report', {
         retryAfterMs: replica.electionTimeoutMs,
       });
   }

@@ -2,20 +2,20 @@ import { rollcall } from '../../gen/rollcall.js';
 import type { CheckedInstance } from './checked-instances.ts';
 
 const { CheckFailure } = rollcall.v1;
-/** The service says so. */
+/** The service itself reported the failure. */
 export const reportedFailure = CheckFailure.CHECK_FAILURE_REPORTED;
 const silentFailure = CheckFailure.CHECK_FAILURE_SILENT;
 
-/** The last report of a service, or its beginning. */
+/** An instance's last report, or its initial state. */
 interface Report {
   readonly failing: boolean;
-  /** The next one must come by then. */
+  /** The tick by which the next report is due. */
   readonly deadline: number;
 }
 
 /**
- * What the services with a check of the kind TTL have reported last, and until when they must report again. The leader
- * counts in ticks, like for leases: a silent service may be found late, and never early.
+ * The last report and next deadline of each instance with a TTL check. The leader counts in ticks, as for leases, so a
+ * TTL may expire late but never early.
  */
 export class TtlReports {
   readonly #tickMs: number;
@@ -25,7 +25,7 @@ export class TtlReports {
     this.#tickMs = tickMs;
   }
 
-  /** It has reported, or is new. Does nothing for an instance without such a check. */
+  /** Restarts the TTL of an instance that reported or is new. A no-op without a TTL check. */
   hear(instance: CheckedInstance, failing: boolean, nowTick: number): void {
     const silenceMs = instance.check?.silenceMs;
     if (silenceMs === undefined) return;
@@ -36,7 +36,7 @@ export class TtlReports {
     this.#reports.delete(instance);
   }
 
-  /** Those that have reported a failure, or nothing in time, and do not count as failing. */
+  /** Instances that reported a failure or missed their deadline, but are not yet recorded as failing. */
   *failing(nowTick: number): Generator<readonly [instance: CheckedInstance, failure: number], void, undefined> {
     for (const [instance, { deadline, failing }] of this.#reports) {
       if (instance.failure > 0) continue;

@@ -1,24 +1,24 @@
 import type { InstanceName } from '../../core/state-machine/types.ts';
 
-/** What a member found when it last checked an instance. */
+/** The result of a member's last check of an instance. */
 export interface CheckReport {
-  /** Of the instance. */
+  /** The instance id. */
   readonly id: string;
   /** Since the last check, in whole milliseconds. */
   readonly ageMs: number;
-  /** As rollcall.v1.CheckFailure numbers it; 0: it works. */
+  /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly failure: number;
   /** Why the member does not check the address; '': it does. */
   readonly refused: string;
 }
 
-/** What this member checks. */
+/** Access to this member's check results. */
 export interface ChecksReport {
-  /** Of those instances of a service that this member checks. */
+  /** Results for those of the given instances that this member checks. */
   checksOf(namespace: string, service: string, ids: readonly string[]): readonly CheckReport[];
 }
 
-/** What a service says of one of its instances with a check of the kind TTL. */
+/** A service's report for an instance with a TTL check. */
 export interface HealthReport {
   readonly name: InstanceName;
   readonly failing: boolean;
@@ -26,7 +26,7 @@ export interface HealthReport {
   readonly incarnation: number;
 }
 
-/** Takes reports to the leader, which keeps their deadlines. */
+/** Forwards reports to the leader, which keeps their deadlines. */
 export interface HealthReports {
   /**
    * Resolves with the time within which the next report must come. Rejects with RollcallError: the instance is unknown,

@@ -11,35 +11,32 @@ interface Waiting {
 export interface VerdictWriterOptions {
   readonly propose: DutyParts['propose'];
   readonly term: number;
-  /** It was not applied, as far as is known. */
+  /** Called when a status is not known to have been applied. */
   readonly onLost: (key: string) => void;
 }
 
-/**
- * Writes the verdicts of one term to the log: all that wait go together, and the next ones only after these were
- * applied.
- */
+/** Writes the aggregate statuses of one term to the log in batches, with one batch in flight at a time. */
 export class VerdictWriter {
   readonly #options: VerdictWriterOptions;
   /** By the key of the instance. */
   readonly #waiting = new Map<string, Waiting>();
-  readonly #underWay = new Map<string, Waiting>();
+  readonly #inFlight = new Map<string, Waiting>();
 
   constructor(options: VerdictWriterOptions) {
     this.#options = options;
   }
 
-  /** A verdict on this instance has no outcome yet. */
+  /** Whether a status for this instance is queued or in flight. */
   has(key: string): boolean {
-    return this.#waiting.has(key) || this.#underWay.has(key);
+    return this.#waiting.has(key) || this.#inFlight.has(key);
   }
 
-  /** Takes the place of one that still waits. Nobody waits for its outcome. */
+  /** Queues a status, replacing any queued one, without waiting for the outcome. */
   add(key: string, verdict: Verdict): void {
     this.#waiting.set(key, { verdict, waiters: this.#waiting.get(key)?.waiters ?? [] });
   }
 
-  /** The same, and resolves once it was applied. Rejects with RollcallError. */
+  /** Like `add`, but resolves once it was applied. Rejects with RollcallError. */
   write(key: string, verdict: Verdict): Promise<void> {
     return new Promise((resolve, reject) => {
       this.add(key, verdict);
@@ -48,22 +45,22 @@ export class VerdictWriter {
     });
   }
 
-  /** Writes what waits, unless something is under way. Call it often. */
+  /** Proposes the queued statuses, unless a batch is in flight. Call it often. */
   flush(): void {
-    if (this.#underWay.size > 0 || this.#waiting.size === 0) return;
+    if (this.#inFlight.size > 0 || this.#waiting.size === 0) return;
     for (const [key, waiting] of this.#waiting) {
-      if (this.#underWay.size === commandBounds.itemsMax) break;
-      this.#underWay.set(key, waiting);
+      if (this.#inFlight.size === commandBounds.itemsMax) break;
+      this.#inFlight.set(key, waiting);
       this.#waiting.delete(key);
     }
     const { propose, term } = this.#options;
-    const verdicts = Array.from(this.#underWay.values(), ({ verdict }) => verdict);
+    const verdicts = Array.from(this.#inFlight.values(), ({ verdict }) => verdict);
     propose({ kind: 'judge-instances', term, verdicts }, 'health checks').then(
       () => {
-        this.#end(this.#underWay, undefined);
+        this.#end(this.#inFlight, undefined);
         this.flush();
       },
-      (error: RollcallError) => this.#end(this.#underWay, error),
+      (error: RollcallError) => this.#end(this.#inFlight, error),
     );
   }
 

@@ -17,40 +17,40 @@ import { VerdictWriter } from './verdict-writer.ts';
 export interface VerdictsOptions extends DutyParts {
   readonly random: Random;
   readonly instances: CheckedInstances;
-  /** All of the cluster, this one among them. */
+  /** All members of the cluster, including this one. */
   readonly members: () => readonly MemberId[];
 }
 
-/** A new leader waits for so long for members that it has not heard yet. Until then they check as before. */
+/** How long a new leader waits for all members to report. Until then, the old check assignment applies. */
 const patienceMs = 3_000;
-/** A member that was not heard for longer does not check: it asks each second. */
+/** A member that is silent for longer gets no checks assigned. Members report every second. */
 const silentMsMax = 5_000;
 const lookEveryMs = 1_000;
-/** Instances that are judged in one turn: about 1 ms. */
+/** Instances that are evaluated in one turn: about 1 ms. */
 const judgedPerTickMax = 5_000;
-/** Of one report, if the spec of the instance changes meanwhile. */
+/** Write attempts per report, in case the instance's spec changes concurrently. */
 const attemptsMax = 3;
 
 const { INSTANCE_STATUS_UP: statusUp } = rollcall.v1.InstanceStatus;
 
-/** One time of leading. */
+/** The state of one term as leader. */
 interface Leadership {
   readonly sinceTick: number;
   readonly members: CheckingMembers;
   readonly writer: VerdictWriter;
   readonly reports: TtlReports;
-  /** Keys of instances to look at. */
+  /** Keys of instances to evaluate. */
   readonly open: Set<string>;
   /** Keys of instances whose check has passed, until the state says that they can be called. */
   readonly starting: Set<string>;
   isReady: boolean;
-  /** By the configuration of the members, so no check will ever run. */
+  /** All members have checks disabled in their configuration, so none will ever run. */
   areChecksDisabled: boolean;
 }
 
 /**
- * The leader's verdicts: it hears what the members find, and writes to the log when an instance begins to fail or works
- * again. All that it knows besides is in its memory, and a new leader hears it again.
+ * The leader task that aggregates the members' check results, and writes to the log when an instance fails or recovers.
+ * All its other state is in memory; the members resend it to a new leader.
  */
 export class Verdicts implements Duty {
   readonly #options: VerdictsOptions;
@@ -104,7 +104,7 @@ export class Verdicts implements Duty {
   }
 
   applied(): void {
-    // The instances say what has changed.
+    // Changes arrive through the instance listener.
   }
 
   tick(nowTick: number, stalled: boolean): void {
@@ -123,7 +123,7 @@ export class Verdicts implements Duty {
     leadership.writer.flush();
   }
 
-  /** What a member asks and says each second. Throws RollcallError if this member does not lead. */
+  /** Handles a member's periodic `checks` request. Throws RollcallError if this member does not lead. */
   answer(from: MemberId, question: ChecksQuestion): ChecksAnswer {
     const leadership = this.#leading();
     leadership.members.hear(from, question, this.#nowTick);
@@ -131,7 +131,7 @@ export class Verdicts implements Duty {
     return leadership.members.answer(from, leadership.isReady);
   }
 
-  /** Resolves once the state says so. Rejects with RollcallError if this member does not lead, or not any more. */
+  /** Resolves once the state reflects the report. Rejects with RollcallError if this member is not the leader. */
   async report({ failing, incarnation, name }: HealthReport): Promise<ReportAnswer> {
     const key = instanceKey(name);
     for (let attempt = 1; ; attempt++) {
@@ -149,9 +149,9 @@ export class Verdicts implements Duty {
       leadership.reports.hear(instance, failing, this.#nowTick);
       const isRecorded = failing ? instance.failure > 0 : instance.failure === 0 || !isForService(instance);
       if ((isRecorded && !leadership.writer.has(key)) || attempt > attemptsMax) return { kind: 'taken', ttlMs };
-      // Without effect if the spec changes on the way.
+      // A no-op if the spec changes concurrently.
       await leadership.writer.write(key, verdictOn(instance, failing ? reportedFailure : 0));
-      // It may have taken the place of what the members have found.
+      // The report may have overwritten a probe result.
       leadership.open.add(key);
     }
   }
@@ -178,7 +178,7 @@ export class Verdicts implements Duty {
     if (hasChanged) for (const instance of this.#options.instances.all()) this.#reopen(instance);
   }
 
-  /** Looks at it again if there may be something to conclude. */
+  /** Queues the instance for evaluation if its status could change. */
   #reopen({ failure, key }: CheckedInstance): void {
     const leadership = this.#leadership;
     if (failure > 0 || leadership?.members.isDisputed(key) === true) leadership?.open.add(key);
@@ -192,7 +192,7 @@ export class Verdicts implements Duty {
     }
     for (const key of keys) {
       leadership.open.delete(key);
-      // Its outcome opens it again, if it changes anything.
+      // A pending write requeues the instance if it changes anything.
       if (!leadership.writer.has(key)) this.#judge(leadership, key);
     }
   }
@@ -214,7 +214,7 @@ export class Verdicts implements Duty {
     second?: MemberId,
   ): Conclusion {
     const { check, failure, incarnation, key, specRevision } = instance;
-    // Its check was removed, and nobody would clear what that has found.
+    // The check was removed, and nothing else would clear its failure.
     if (check === undefined) return { verdict: 0 };
     if (isForService(instance)) return {};
     const opinionOf = (member: MemberId | undefined): number | undefined => {
@@ -231,7 +231,7 @@ export class Verdicts implements Duty {
     });
   }
 
-  /** The owner has left it to the check to say when the instance can be called. */
+  /** Sets a starting instance to UP once the check that it waits for has passed. */
   #start({ open, starting }: Leadership, { incarnation, key, name }: CheckedInstance): void {
     if (starting.has(key)) return;
     starting.add(key);
@@ -256,5 +256,5 @@ function verdictOn({ incarnation, name, specRevision }: CheckedInstance, failure
 }
 
 function noLeader(): RollcallError {
-  return new RollcallError('NO_LEADER', 'this member does not lead', { retryAfterMs: 100 });
+  return new RollcallError('NO_LEADER', 'this member is not the leader', { retryAfterMs: 100 });
 }

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import type { ProbeTarget } from '../health/probe.ts';
 
-/** Host and port as clients send them: without the usual port. */
+/** Host and port as clients send them: without the default port. */
 export function authorityOf({ address, host, port, tls }: ProbeTarget): string {
   const name = host || address;
   const written = isIPv6(name) ? `[${name}]` : name;

@@ -16,28 +16,28 @@ export const failures = {
 
 const dialFailures: ReadonlyMap<string, number> = new Map([
   ['ECONNREFUSED', failures.refused],
-  // It was accepted, and ended at once.
+  // The connection was accepted and immediately reset.
   ['ECONNRESET', failures.protocol],
   ['ETIMEDOUT', failures.timeout],
   ['EHOSTUNREACH', failures.unreachable],
   ['ENETUNREACH', failures.unreachable],
 ]);
 
-/** Why no connection came about. Any other reason, such as EMFILE, lies with this machine. */
+/** Classifies a connect error. Unlisted codes, such as EMFILE, are local problems. */
 export function dialFailure(error: Error): ProbeResult {
   const code = codeOf(error);
   const failure = dialFailures.get(code);
   return failure === undefined ? { unknown: `cannot connect: ${code}` } : { failure };
 }
 
-/** The machine has answered, and does not take the connection. */
+/** Whether the host responded by refusing or resetting the connection. */
 export function isRefusal(result: ProbeResult): boolean {
   return 'failure' in result && (result.failure === failures.refused || result.failure === failures.protocol);
 }
 
 /**
- * The result of a name with several addresses. This machine cannot even try some, mostly those of IPv6; they do not
- * hide what another one gave.
+ * The more informative of two results for a name with several addresses. An address that this machine cannot even try
+ * (usually IPv6) must not mask the result of another.
  */
 export function mostTelling(earlier: ProbeResult | undefined, latest: ProbeResult): ProbeResult {
   return earlier !== undefined && weight(earlier) > weight(latest) ? earlier : latest;
@@ -48,11 +48,11 @@ function weight(result: ProbeResult): number {
   return result.failure === failures.unreachable ? 1 : 2;
 }
 
-/** Why a connection broke. `otherwise` is for what the error does not tell. */
+/** Classifies an error on an open connection; `otherwise` is the default. */
 export function breakFailure(error: Error, otherwise: number): number {
   const code = codeOf(error);
   if (code === 'ETIMEDOUT') return failures.timeout;
-  // A server that misses a client certificate says so after the handshake.
+  // A server that requires a client certificate says so after the handshake.
   return code.startsWith('ERR_SSL') ? failures.tls : otherwise;
 }
 

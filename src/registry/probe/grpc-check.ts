@@ -16,16 +16,16 @@ import {
 
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 
-/** Of all that the server sends. */
+/** Limit on the total bytes received. */
 const bytesMax = 16 * 1024;
-/** Of each message: one for its compression, and four for its length. */
+/** The gRPC message prefix: a compression flag and four length bytes. */
 const messageHeadBytes = 5;
 /** The first stream that a client opens. */
 const call = 1;
 const nothing = Buffer.alloc(0);
 
 /**
- * Asks the standard health service, grpc.health.v1.Health.
+ * Calls the standard health service, grpc.health.v1.Health.
  *
  * Node's client takes nearly twice the processor time. It also handles all frames that have arrived before it lets
  * others run, so a server that sends tiny ones without end could stop a member for seconds.
@@ -98,10 +98,10 @@ function requestFor(target: ProbeTarget): Buffer {
   ]);
 }
 
-/** Undefined: the answer is not complete. */
+/** Returns undefined while the response is incomplete. */
 function judge(answer: Buffer): number | undefined {
   if (answer.length < messageHeadBytes) return undefined;
-  // Nobody has asked for compression.
+  // Compression was not requested.
   if (answer[0] !== 0) return failures.protocol;
   const end = messageHeadBytes + answer.readUInt32BE(1);
   if (answer.length < end) return undefined;

@@ -3,17 +3,14 @@ import type { ProbeTarget } from '../health/probe.ts';
 import { authorityOf } from './authority-header.ts';
 import { failures } from './failures.ts';
 
-/** Of the answer, until its status is known. */
+/** Limit on the bytes received before the final status. */
 const bytesMax = 16 * 1024;
 const statusLine = /^HTTP\/1\.\d (\d{3})[ \r\n]/;
 const statusLineBytes = 13;
-/** Answers such as 103 (early hints) come before the one that counts. */
+/** Interim responses, such as 103 (Early Hints), precede the final one. */
 const interimAnswers = /^(?:HTTP\/1\.\d 1(?!01)\d\d[ \r\n][^]*?\r\n\r\n)+/;
 
-/**
- * Sends the request of a check and reads the status. Nothing else of the answer matters; a request of node:http would
- * take nearly twice the processor time.
- */
+/** Sends a check's request and reads only the response status. node:http would take nearly twice the CPU time. */
 export function checkHttp(connection: Duplex, target: ProbeTarget, end: (failure: number) => void): void {
   let text = '';
   let bytes = 0;
@@ -37,13 +34,13 @@ function requestFor(target: ProbeTarget): Buffer {
   if (!replaced.has('user-agent')) lines.push('User-Agent: rollcall-check');
   if (!replaced.has('accept')) lines.push('Accept: */*');
   for (const [name, value] of headers) lines.push(`${name}: ${value}`);
-  // Some servers refuse any other method without a length.
+  // Some servers reject any other method without a length.
   if (body.length > 0 || (method !== 'GET' && method !== 'HEAD')) lines.push(`Content-Length: ${body.length}`);
   lines.push('Connection: close');
   return Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), body]);
 }
 
-/** 101 would switch to another protocol, which nobody has asked for. */
+/** 101 would switch to another protocol, which was not requested. */
 function isInterim(status: string): boolean {
   return status.startsWith('1') && status !== '101';
 }
@@ -52,7 +49,7 @@ function mayBecomeStatus(text: string): boolean {
   return text.length < statusLineBytes && 'HTTP/1.'.startsWith(text.slice(0, 7));
 }
 
-/** Members below feature level 6 store any path: what does not belong into a request line is escaped. */
+/** Members below feature level 6 store any path: characters that are invalid in a request line are escaped. */
 function pathOf({ path }: ProbeTarget): string {
   const escaped = path.replace(/[^!-~]+/g, (part) => Buffer.from(part).toString('hex').replace(/../g, '%$&'));
   return escaped.startsWith('/') ? escaped : `/${escaped}`;

@@ -1,4 +1,4 @@
-// As much of HTTP/2 (RFC 9113) as one call of a client needs.
+// The subset of HTTP/2 (RFC 9113) that a single client call needs.
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
 
 export const frameTypes = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6 } as const;
@@ -8,7 +8,7 @@ export const frameFlags = { ack: 1, endStream: 1, endHeaders: 4, padded: 8 } as 
 const headBytes = 9;
 const typeAt = 3;
 
-/** What a client sends first, with settings that change nothing. */
+/** The client connection preface, with empty settings. */
 export const preface: Buffer = Buffer.concat([
   Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
   encodeFrame(frameTypes.settings, 0, 0, Buffer.alloc(0)),
@@ -19,11 +19,11 @@ export interface Frame {
   readonly flags: number;
   /** Without padding. */
   readonly payload: Buffer;
-  /** Of all of it. */
+  /** The size of the whole frame. */
   readonly bytes: number;
 }
 
-/** The frame at the beginning. Undefined: it has not arrived as a whole. */
+/** Decodes the first frame; undefined if it is incomplete. */
 export function decodeFrame(bytes: Buffer): Frame | undefined {
   if (bytes.length < headBytes) return undefined;
   const end = headBytes + bytes.readUIntBE(0, typeAt);
@@ -36,7 +36,7 @@ export function decodeFrame(bytes: Buffer): Frame | undefined {
   return { type, flags, payload, bytes: end };
 }
 
-/** Whether a server of HTTP/2 can have begun so: its settings come first. */
+/** Whether the bytes can start an HTTP/2 server preface, which is a SETTINGS frame. */
 export function isServerPreface(bytes: Buffer): boolean {
   return bytes.length <= typeAt || bytes[typeAt] === frameTypes.settings;
 }
@@ -50,7 +50,7 @@ export function encodeFrame(type: number, flags: number, stream: number, payload
   return Buffer.concat([head, payload]);
 }
 
-/** In the plainest form of HPACK (RFC 7541 section 6.2.2): each name and value as it is. */
+/** Encodes headers as HPACK literals without indexing (RFC 7541 section 6.2.2). */
 export function encodeHeaders(headers: Readonly<Record<string, string>>): Buffer {
   return Buffer.concat(
     Object.entries(headers).flatMap(([name, value]) => [Buffer.of(0), ...encodeText(name), ...encodeText(value)]),

@@ -43,7 +43,7 @@ export class ProbeRun {
 
   readonly #onAbort = (): void => this.end({ unknown: 'aborted' });
 
-  /** Without effect after the first time. */
+  /** Only the first call has an effect. */
   end(result: ProbeResult): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -55,7 +55,7 @@ export class ProbeRun {
 
   readonly #fail = (failure: number): void => this.end({ failure });
 
-  /** Checks the first address that takes a connection. @param earlier Result of those that were tried already. */
+  /** Checks the first address that accepts a connection. @param earlier Result of those that were tried already. */
   check([address, ...others]: readonly string[], earlier?: ProbeResult): void {
     if (this.#isOver) return;
     if (address === undefined) {
@@ -76,7 +76,7 @@ export class ProbeRun {
       this.#talk(socket);
     });
     if (others.length === 0) return;
-    // The others need some of the time, too.
+    // Leave part of the timeout for the other addresses.
     const leftMs = this.#endsAtMs - performance.now();
     socket.setTimeout(Math.max(1, leftMs / (others.length + 1)), () => socket.destroy());
   }
@@ -98,7 +98,7 @@ export class ProbeRun {
   }
 }
 
-/** Without authorities, which take long to load: certificates are not checked. */
+/** Has no CA certificates: they are slow to load, and probes do not verify certificates. */
 let context: SecureContext | undefined;
 
 function secured(socket: Socket, { kind, address, host, tlsName }: ProbeTarget): Duplex {

@@ -7,22 +7,22 @@ import { type Dial, ProbeRun } from './probe-run.ts';
 export interface ProberOptions {
   /** Where members listen. Hosts may be names, but no wildcards. */
   readonly listeners: () => readonly { readonly host: string; readonly port: number }[];
-  /** As TargetRules. */
+  /** See TargetRules. */
   readonly allowsLoopback: boolean;
-  /** As TargetRules. */
+  /** See TargetRules. */
   readonly networks: readonly Network[];
-  /** Default: that of the system. */
+  /** Default: the system resolver. */
   readonly lookUp?: LookUp;
   /** Default: over TCP. */
   readonly dial?: Dial;
 }
 
-/** Slow name servers must leave threads for the names of members. */
+/** Slow DNS lookups must leave pool threads free for resolving member names. */
 const lookupsMax = 4;
 
 const dialTcp: Dial = (host, port) => connect({ host, port });
 
-/** Finds out whether instances work, as their clients would. It connects only where `targetProblem` permits it. */
+/** Probes instances the way their clients would call them. It connects only where `targetProblem` permits it. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #lookups: SharedLookups;
@@ -32,7 +32,7 @@ export class Prober {
     this.#lookups = new SharedLookups(options.lookUp, lookupsMax);
   }
 
-  /** As Probe. */
+  /** See Probe. */
   readonly probe = (target: ProbeTarget, signal?: AbortSignal): Promise<ProbeResult> =>
     new Promise((resolve) => {
       const run = new ProbeRun(target, this.#options.dial ?? dialTcp, signal, resolve);
@@ -54,7 +54,7 @@ export class Prober {
     else run.check(allowed);
   }
 
-  /** All addresses of a host; undefined if nobody knows. */
+  /** All addresses of a host; undefined if the lookup fails. */
   #addressesOf(host: string): readonly string[] | Promise<readonly string[] | undefined> {
     if (isIP(host) !== 0) return [host];
     return new Promise((resolve) =>

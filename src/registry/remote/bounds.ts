@@ -1,24 +1,24 @@
 const mib = 1024 * 1024;
 
-/** Of one member, for each other cluster. */
+/** Limits per member and remote cluster. */
 export const remoteBounds = {
   servicesMax: 1_000,
-  /** Of services without instances, for new ones. Each costs two messages, which count towards `bytesPerSecondMax`. */
+  /** Evictions of empty services to admit new ones. Each costs two messages, which count towards the byte rate. */
   replacementsPerSecondMax: 500,
-  /** The instances of one service, and of all. */
+  /** Instance bytes per service, and in total. */
   serviceBytesMax: 8 * mib,
   bytesMax: 64 * mib,
-  /** Beyond `bytesMax` at once, a cluster may send so much a second. */
+  /** The sustained receive rate, after a burst of `bytesMax`. */
   bytesPerSecondMax: mib,
-  /** A service is followed for so long after the last question. */
+  /** How long a service stays watched after the last query. */
   keptMs: 600_000,
-  /** A member asks so often whether the cluster is there, while it follows something, and otherwise. */
+  /** Ping intervals: while services are watched, and while idle. */
   askEveryMs: 1_000,
   idleAskEveryMs: 10_000,
-  /** A cluster that takes longer counts as cut off. Callers wait at most so long for a first answer. */
+  /** The ping timeout, and the longest that callers wait for a first response. */
   answerMsMax: 2_000,
-  /** Each watch says so often that nothing has changed. */
+  /** The interval of watch progress notifications. */
   progressMs: 10_000,
-  /** A watch that was refused is tried again after this time. */
+  /** The retry delay for a rejected watch. */
   againMs: 5_000,
 } as const;

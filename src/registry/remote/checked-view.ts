@@ -6,7 +6,7 @@ import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { writeView } from '../../core/state-machine/codecs/view-codec.ts';
 
 const writer = new WireWriter();
-/** Who has drained an instance, and why, stays in its cluster. */
+/** The author and reason of a drain are not copied from the remote cluster. */
 const drained = encodeDrain({
   selector: { kind: 'all', value: '' },
   reason: '',
@@ -16,8 +16,8 @@ const drained = encodeDrain({
 });
 
 /**
- * An instance of another cluster as this member would have stored it. The code that reads views trusts them, so nothing
- * of the given bytes stays unchecked. Throws for an instance that no cluster can have.
+ * Validates a remote instance and re-encodes it as a local view. Readers trust views, so every field is checked. Throws
+ * for an invalid instance.
  */
 export function checkedView(
   given: rollcall.v1.InstanceView.$Properties,

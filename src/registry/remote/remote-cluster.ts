@@ -11,41 +11,41 @@ import { RemoteCopy } from './remote-copy.ts';
 import { type LineListener, type LineOptions, ownClusterProblem, RemoteLine, textOf } from './remote-line.ts';
 
 export interface ClusterHost {
-  /** Of the cluster of this member. */
+  /** The local cluster's id. */
   readonly ownId: () => string;
-  /** Of followed services. */
+  /** Limits the number of watched services. */
   readonly quota: SharedQuota;
   /** The cluster has been unreachable for some seconds, or is back: then the problem is ''. */
   readonly onContact: (problem: string) => void;
 }
 
 interface Followed {
-  /** Counts for the caller who requested it last, unless it is pinned. */
+  /** Charged to the caller who requested it last, unless it is pinned. */
   holding: Holding | undefined;
   isPinned: boolean;
   readonly copy: RemoteCopy;
   readonly listeners: Set<() => void>;
-  /** When somebody last asked for it. */
+  /** When it was last requested. */
   askedMs: number;
-  /** Ends the wait for its first answer. */
+  /** The timeout for its first response. */
   pending: Timer | undefined;
   /** 0: it has no watch now. */
   watchId: number;
-  /** When its watch began, said something or failed. */
+  /** When its watch began, received a message or failed. */
   eventMs: number;
   /** When its instances were last known to be current, if its watch does not run. */
   currentMs: number;
-  /** Of its own watch. */
+  /** The error of its watch, if any. */
   problem: string;
-  /** What the listeners know. */
+  /** The staleness last reported to the listeners. */
   wasStale: boolean;
 }
 
-/** Without news for so long, the instances count as stale. A member there that merely ends is replaced sooner. */
+/** Instances are stale after this long without contact. Failover to another remote member is faster. */
 const staleMs = remoteBounds.askEveryMs + remoteBounds.answerMsMax;
 const refusals: ReadonlySet<string> = new Set(['PERMISSION_DENIED', 'UNAUTHENTICATED']);
 
-/** The services that this member follows in one other cluster, all by one stream. */
+/** The services that this member watches in one remote cluster, over a single stream. */
 export class RemoteCluster implements LineListener {
   readonly #clock: Clock;
   readonly #host: ClusterHost;
@@ -54,7 +54,7 @@ export class RemoteCluster implements LineListener {
   readonly #byWatch = new Map<number, Followed>();
   /** The other member counts a cancelled watch towards its limit until it has sent the end. */
   readonly #cancelled = new Set<number>();
-  /** Services that wait for such an end. */
+  /** Services that wait for a cancelled watch to end. */
   readonly #queued = new Set<Followed>();
   #failingSinceMs: number | undefined;
   #isLost = false;
@@ -70,7 +70,7 @@ export class RemoteCluster implements LineListener {
     this.#line = new RemoteLine({ ...options, listener: this });
   }
 
-  /** It is reached in another way from now on. The last instances stay meanwhile. */
+  /** Reconnects with new options, and keeps the cached instances meanwhile. */
   reconnect(options: Omit<LineOptions, 'listener'>): void {
     const { heardMs } = this.#line;
     this.#line.close();
@@ -83,7 +83,7 @@ export class RemoteCluster implements LineListener {
     const { instances } = followed.copy;
     const ageMs = instances === undefined ? 0 : this.#ageOf(followed);
     const problem =
-      this.#line.problem || followed.problem || (instances === undefined ? 'it has not answered yet' : '');
+      this.#line.problem || followed.problem || (instances === undefined ? 'it has not responded yet' : '');
     return { instances, isPending: followed.pending !== undefined, isStale: followed.wasStale, ageMs, problem };
   }
 
@@ -119,7 +119,7 @@ export class RemoteCluster implements LineListener {
     this.#line.close();
     for (const followed of this.#followed.values()) {
       followed.holding?.release();
-      this.#tell(followed);
+      this.#notify(followed);
     }
   }
 
@@ -149,7 +149,7 @@ export class RemoteCluster implements LineListener {
         return this.#line.fail('a watch has hung');
       } else if (followed.watchId === 0 && nowMs - followed.eventMs > againMs) this.#watch(followed);
       const isStale = followed.copy.instances !== undefined && this.#ageOf(followed) > staleMs;
-      if (isStale !== followed.wasStale) this.#tell(followed);
+      if (isStale !== followed.wasStale) this.#notify(followed);
     }
   }
 
@@ -185,9 +185,9 @@ export class RemoteCluster implements LineListener {
     this.#clusterId = header?.clusterId ?? '';
     followed.problem = '';
     followed.currentMs = Number.POSITIVE_INFINITY;
-    // A drain there waits for this.
+    // A drain in the remote cluster waits for this acknowledgement.
     if (hasChanged) this.#line.send({ ack: { watchId, revision: toRevision } });
-    if (hasChanged || followed.wasStale) this.#tell(followed);
+    if (hasChanged || followed.wasStale) this.#notify(followed);
   }
 
   #follow(name: RemoteRequest): Followed {
@@ -214,9 +214,9 @@ export class RemoteCluster implements LineListener {
       wasStale: false,
     };
     this.#admit(followed, name.quotaKey);
-    // Nobody waits for a cluster that is known to be away.
+    // Callers do not wait for a cluster that is known to be unreachable.
     if (this.#line.problem === '')
-      followed.pending = this.#clock.setTimer(remoteBounds.answerMsMax, () => this.#tell(followed), { unref: true });
+      followed.pending = this.#clock.setTimer(remoteBounds.answerMsMax, () => this.#notify(followed), { unref: true });
     this.#followed.set(key, followed);
     this.#watch(followed);
     this.#line.wake();
@@ -229,7 +229,7 @@ export class RemoteCluster implements LineListener {
     if (quota.used >= quota.limit && quotaKey !== undefined) this.#dropEmpty();
     if (quota.used < quota.limit || quotaKey !== undefined) this.#charge(followed, quotaKey ?? '');
     if (followed.holding !== undefined) return;
-    const message = `this member follows ${quota.limit} services of that cluster, the maximum; ask another member`;
+    const message = `this member follows ${quota.limit} services of that cluster, the maximum; try another member`;
     throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
   }
 
@@ -256,8 +256,8 @@ export class RemoteCluster implements LineListener {
     this.#followed.delete(serviceTarget(followed.copy.name));
     followed.holding?.release();
     followed.pending?.cancel();
-    // Later, because the listeners request it again, and must not get the place that was just freed.
-    if (followed.listeners.size > 0) this.#clock.nextTurn(() => this.#tell(followed));
+    // Later, because the listeners request it again, and must not get the slot that was just freed.
+    if (followed.listeners.size > 0) this.#clock.nextTurn(() => this.#notify(followed));
   }
 
   #reportContact(nowMs: number): void {
@@ -277,7 +277,7 @@ export class RemoteCluster implements LineListener {
     followed.eventMs = this.#clock.monotonicMs();
     this.#byWatch.set(followed.watchId, followed);
     this.#line.send({ create: this.#counted(followed, (copy) => copy.request(followed.watchId)) });
-    // A watch that resumes says nothing if nothing has changed.
+    // A resumed watch sends nothing if nothing has changed.
     if (followed.problem === '' && followed.copy.instances !== undefined) followed.currentMs = Number.POSITIVE_INFINITY;
   }
 
@@ -293,7 +293,7 @@ export class RemoteCluster implements LineListener {
     this.#unwatch(followed);
     followed.problem = problem;
     followed.eventMs = this.#clock.monotonicMs();
-    this.#tell(followed);
+    this.#notify(followed);
   }
 
   #counted<T>({ copy }: Followed, change: (copy: RemoteCopy) => T): T {
@@ -309,7 +309,7 @@ export class RemoteCluster implements LineListener {
     return Math.min(Number.MAX_SAFE_INTEGER, this.#clock.monotonicMs() - Math.min(currentMs, this.#line.heardMs));
   }
 
-  #tell(followed: Followed): void {
+  #notify(followed: Followed): void {
     followed.pending?.cancel();
     followed.pending = undefined;
     followed.wasStale = followed.copy.instances !== undefined && this.#ageOf(followed) > staleMs;

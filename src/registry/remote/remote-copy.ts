@@ -6,10 +6,10 @@ import { checkedView, whole } from './checked-view.ts';
 
 const { WatchBatchKind: kinds, WatchEventKind } = rollcall.v1;
 
-/** The last good instances of one service of another cluster. A batch changes them as a whole, or not at all. */
+/** The last known good instances of one remote service. Batches are applied atomically. */
 export class RemoteCopy {
   readonly name: ServiceName;
-  /** Of the instances, and of a batch that is not complete. */
+  /** The sizes of the cached instances and of the incomplete batch. */
   #bytes = { kept: 0, coming: 0 };
   #views: Map<string, Uint8Array> | undefined;
   #instances: RemoteInstances | undefined;
@@ -32,7 +32,7 @@ export class RemoteCopy {
     return this.#instances;
   }
 
-  /** Forgets an incomplete batch, and returns the request for a watch that continues. */
+  /** Discards an incomplete batch, and returns the request that resumes the watch. */
   request(watchId: number): rollcall.v1.WatchCreate.$Properties {
     this.dropBatch();
     const { clusterId, revision: resumeRevision } = this.#resume;
@@ -51,14 +51,14 @@ export class RemoteCopy {
     this.#bytes.coming = 0;
   }
 
-  /** That cluster does not allow the instances to be read any more. */
+  /** Clears the cache after the remote cluster has denied read access. */
   forget(): void {
     this.#views = this.#instances = undefined;
     this.#bytes.kept = 0;
     this.#resume = { revision: 0, clusterId: '' };
   }
 
-  /** Takes a part of a batch, and returns whether the instances have changed. Throws for one that cannot be. */
+  /** Processes one part of a batch, and returns whether the instances changed. Throws if it is invalid. */
   take({ events, fromRevision, header, kind, more, toRevision }: rollcall.v1.WatchResponse): boolean {
     const isWhole = kind === kinds.WATCH_BATCH_KIND_SNAPSHOT || kind === kinds.WATCH_BATCH_KIND_RESET;
     const follows = kind === kinds.WATCH_BATCH_KIND_DELTA || kind === kinds.WATCH_BATCH_KIND_PROGRESS;

@@ -11,10 +11,10 @@ export interface LineListener {
   isOwn(clusterId: string): boolean;
   /** Whether it needs the stream of watches. */
   isFollowing(): boolean;
-  /** There is a new stream, without a watch. */
+  /** A new stream is open and has no watches yet. */
   opened(): void;
   received(response: rollcall.v1.WatchResponse): void;
-  /** The cluster has answered, or has failed to: see `problem`. */
+  /** A ping has succeeded or failed; see `problem`. */
   asked(): void;
 }
 
@@ -27,22 +27,22 @@ export interface LineOptions {
 }
 
 export const ownClusterProblem = 'its servers are members of this cluster';
-/** What a cluster says is shown to people. */
+/** Limits text from the remote cluster, which is shown to users. */
 const textLengthMax = 300;
 const pauseMs = 250;
 
 /**
- * The connection to one member of another cluster, and to the next one when that fails. It asks again and again whether
- * that cluster is there: a line that is cut says nothing by itself.
+ * The connection to one member of a remote cluster, with failover to the next. It pings periodically, because a network
+ * partition causes no error by itself.
  */
 export class RemoteLine {
-  /** Why it does not work; '': it does, or was not tried yet. */
+  /** The connection error; '' if it works or was not tried yet. */
   problem = '';
-  /** When the cluster last said that it is there, by the monotonic clock. */
+  /** The monotonic time of the last successful ping. */
   heardMs = Number.NEGATIVE_INFINITY;
-  /** Who this member is there. */
+  /** This member's identity in the remote cluster. */
   known = { identity: '', tokenExpiresMs: 0 };
-  /** Of the member that responded last; '': unknown. */
+  /** The cluster id in the last response; '': unknown. */
   clusterId = '';
   readonly #options: LineOptions;
   #at = 0;
@@ -131,12 +131,12 @@ export class RemoteLine {
     listener.asked();
   }
 
-  /** Only a member whose cluster has a leader answers it. */
+  /** Succeeds only if the remote cluster has a leader. */
   #whoAmI(channel: Channel): Promise<Buffer> {
     const { answerMsMax } = remoteBounds;
     return new Promise((resolve, reject) => {
       const late = (): void => {
-        reject(new Error(`no answer within ${answerMsMax} ms`));
+        reject(new Error(`no response within ${answerMsMax} ms`));
         call.cancel();
       };
       const timer = this.#options.clock.setTimer(answerMsMax, late, { unref: true });
@@ -179,7 +179,7 @@ export function textOf(error: unknown): string {
   return shortened(details ?? message ?? String(error));
 }
 
-/** A cut may leave half of a character, which cannot be sent. */
+/** Truncation may leave a lone surrogate, which cannot be encoded. */
 function shortened(text: string): string {
   return Buffer.from(text.slice(0, textLengthMax)).toString();
 }

@@ -20,7 +20,7 @@ import { type ClusterHost, RemoteCluster } from './remote-cluster.ts';
 export interface RemotesOptions {
   readonly replica: Pick<Replica, 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly clock: Clock;
-  /** Has a file NAME.token for each cluster that wants one; '': there are none. */
+  /** Has a file NAME.token for each cluster that requires one; '': there are none. */
   readonly tokenDirectory: string;
   readonly quotas: () => Quotas;
   /** See ClusterHost. */
@@ -35,11 +35,11 @@ interface Known {
 
 const corruptCa = 'its CA certificate is corrupt; repeat `rollcall remote add` with a valid --remote-ca';
 
-/** The other clusters, as the replicated records name them. */
+/** The remote clusters configured in the replicated state. */
 export class Remotes implements RemoteSource {
   readonly #options: RemotesOptions;
   readonly #known = new Map<string, Known>();
-  /** A fallback needs the instances elsewhere before the line is cut, or the own ones are gone. */
+  /** Pinned watches: a fallback needs the remote instances before a partition or a local outage. */
   #standing: (() => void)[] = [];
   #revision = 0;
   #isStopped = false;
@@ -118,7 +118,7 @@ export class Remotes implements RemoteSource {
     };
   }
 
-  /** Only with what the record and the token file say: the credentials of this process are for its own cluster. */
+  /** Uses only the record and the token file: the credentials of this process are for its own cluster. */
   async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<Channel> {
     const { tokenDirectory } = this.#options;
     const { channelWith } = await import('../../client/connection/grpc-channel.ts');
