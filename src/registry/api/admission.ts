@@ -5,8 +5,8 @@ import { quotaKeyOf, type QuotaUsage } from '../../base/limits/shared-quota.ts';
 import { apiBounds } from '../../base/limits/bounds.ts';
 
 /**
- * How far beyond the limit a member still takes calls of a kind. Reads are refused first. Renewals are refused last:
- * without them, healthy instances would vanish.
+ * Multiplier of the limit for each kind of call. Reads are shed first and renewals last, because without renewals
+ * healthy instances would expire.
  */
 const reserves = { read: 1, write: 1.1, renewal: 1.25 } as const;
 
@@ -19,7 +19,7 @@ export interface AdmissionOptions {
   readonly callsPerIdentityMax?: number | undefined;
 }
 
-/** Limits the calls that a member handles at once: further calls are refused before they cost anything. */
+/** Limits the calls that a member handles at once: further calls are rejected before they cost anything. */
 export class Admission implements QuotaUsage {
   readonly #callsMax: number;
   readonly #perIdentityMax: number;

@@ -10,7 +10,7 @@ import { instancesIn, neededFeature } from './needed-feature.ts';
 import { printedName, refusal } from './refusal.ts';
 import type { Caller } from './types.ts';
 
-/** The method by which a command of a client comes; absent: members make it themselves. */
+/** The API method behind each client command; absent for internal commands. */
 const methods: Partial<Readonly<Record<CommandBody['kind'], GuardedMethod>>> = {
   register: 'Register',
   'register-chosen': 'Register',
@@ -27,31 +27,31 @@ const methods: Partial<Readonly<Record<CommandBody['kind'], GuardedMethod>>> = {
   'close-session': 'Session',
 };
 
-/** @param body Of a command that a client has called for. */
+/** @param body Must be a client command. */
 export function methodOf({ kind }: CommandBody): GuardedMethod {
   return must(methods[kind], 'the method of a client');
 }
 
-/** What a caller does, for rights and for the audit log. */
+/** Describes an action for the permission check and the audit log. */
 export interface CommandSubject {
   readonly method: MethodName;
-  /** As rules name them. Asked only if rights count. */
+  /** The targets as rules name them. Called only if permissions are checked. */
   readonly services: () => readonly string[];
-  /** What it changes, for people; '': nothing that others see. */
+  /** A human-readable name of the changed object; '': no visible change. */
   readonly target: string;
 }
 
 export interface CallerCommand extends Pick<Command, 'body' | 'reason' | 'requestId'> {
   readonly caller: Caller;
-  /** Default: what the command itself says, which that of a table does not. */
+  /** Default: derived from the command, which is not possible for table commands. */
   readonly subject?: CommandSubject;
 }
 
-/** Of a write, while rights change. */
+/** Attempts per write while permissions are changing. */
 const attemptsMax = 3;
 
 /**
- * Executes the command of a caller, and names the rules that allow it. Rejects with UNAUTHENTICATED or
+ * Executes a command, tagged with the revision of the rules that allow it. Rejects with UNAUTHENTICATED or
  * PERMISSION_DENIED if there are none.
  *
  * @param access Undefined: everybody may do everything.
@@ -91,7 +91,7 @@ export function executeFor(
   return executed;
 }
 
-/** As `executeAllowed`, but tries again if rights have changed meanwhile. Rejects if apply refuses the command. */
+/** Like `executeAllowed`, but retries if permissions changed meanwhile. Rejects if apply rejects the command. */
 export async function writeAllowed(
   access: Access | undefined,
   replica: Replica,
@@ -101,7 +101,7 @@ export async function writeAllowed(
     const result = await executeAllowed(access, replica, command);
     if (result.kind !== 'refused') return result;
     if (result.reason !== 'RIGHTS_CHANGED' || attempt === attemptsMax) throw refusal(command.body, result);
-    // This member checks again once it has the rules by which the command was refused.
+    // This member checks again once it has the rules by which the command was rejected.
     await replica.waitForRevision(result.revision);
   }
 }
@@ -143,7 +143,7 @@ function servicesOf(body: CommandBody): readonly string[] {
   return 'operations' in body ? [...new Set(body.operations.map(({ name }) => serviceTarget(name)))] : [];
 }
 
-/** What a command changes, for the audit log; '': nothing that others see. */
+/** The changed object, for the audit log; '': no visible change. */
 function targetOf(body: CommandBody): string {
   if ('name' in body) return printedName(body.name);
   if (body.kind === 'revoke-lease') return `lease ${body.leaseId}`;

@@ -4,8 +4,8 @@ import type { Replica } from '../../core/replica/types.ts';
 import { apiBounds } from '../../base/limits/bounds.ts';
 
 /**
- * Checks a call by the applied state. A member may be behind, above all after its start, so a refusal counts only if it
- * stands after a barrier.
+ * Runs a check against the applied state. The member may be lagging, especially after a start, so a failed check is
+ * repeated after a read barrier.
  */
 export async function checkCaughtUp(replica: Replica, check: () => void): Promise<void> {
   try {
@@ -17,9 +17,9 @@ export async function checkCaughtUp(replica: Replica, check: () => void): Promis
 }
 
 /**
- * Refuses a field whose change members of an older version could not read.
+ * Rejects a field that needs a higher feature level than the cluster has.
  *
- * @param value What only the feature allows, if the field itself is older.
+ * @param value The value that needs the feature, if the field itself is older.
  */
 export function needFeature(replica: Replica, field: string, feature: Feature, value?: string): Promise<void> {
   return checkCaughtUp(replica, () => {

@@ -3,24 +3,24 @@ import { untilCalled } from '../../base/until-called.ts';
 import type { Feed } from '../../core/replica/feed.ts';
 import type { Replica } from '../../core/replica/types.ts';
 
-/** With the changes of tables. */
+/** A replica with a feed of table changes. */
 export type FollowedReplica = Replica & { readonly feed: Feed };
 
 export interface AwaitedChange {
   readonly table: string;
   readonly scope: string;
-  /** Changes after it count. */
+  /** Wait for a change after this revision. */
   readonly revision: number;
-  /** How long to wait at most. */
+  /** The timeout. */
   readonly ms: number;
   readonly signal: AbortSignal;
-  /** Until it is aborted, the feed notes the changes of the scope. Default: until the wait ends. */
+  /** Until it is aborted, the feed tracks the changes of the scope. Default: until the wait ends. */
   readonly noted?: AbortSignal;
 }
 
 /**
  * Resolves when the scope may have changed, with the last revision up to which it had not. Resolves with undefined when
- * the time is over, or when the signal is aborted.
+ * the timeout expires, or when the signal is aborted.
  */
 export function changeOrTime(
   { feed }: FollowedReplica,

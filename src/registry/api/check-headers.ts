@@ -12,7 +12,7 @@ const specFields = [1];
 const checkFields = [11, 12];
 const headerFields = [12];
 
-/** Returns a function that makes an encoded InstanceView of the service fit for the caller. */
+/** Returns a function that redacts an encoded InstanceView of the service for the caller. */
 export function viewRedactor(
   access: Access | undefined,
   caller: Identity,

@@ -4,16 +4,16 @@ import type { CommandBody, InstanceName, SessionOperation } from '../../core/sta
 
 export interface NeededFeature {
   readonly feature: Feature;
-  /** Of the request that the command was made of. */
+  /** The request field that needs the feature. */
   readonly field: string;
-  /** What is new about the field. */
+  /** Describes the value that needs the feature. */
   readonly value: string;
 }
 
 /**
- * What members of older versions could not take of a client's command: they would halt at a name, and call a port 0.
+ * The feature that a client command needs, if any: older members would halt on a name with "_", and call port 0.
  *
- * @param level Of the cluster.
+ * @param level The cluster's feature level.
  */
 export function neededFeature(body: CommandBody, level: number): NeededFeature | undefined {
   if (levelAllows(level, 'service-underscore')) return undefined;
@@ -24,10 +24,10 @@ export function neededFeature(body: CommandBody, level: number): NeededFeature |
   return portless && { feature: 'no-port', field: `${portless.path}.endpoints[0].port`, value: 'is 0' };
 }
 
-/** What is new about such a name, for people. */
+/** Describes such a name in error messages. */
 export const underscore = 'has "_"';
 
-/** Whether the first versions know no such service. */
+/** Whether the service name is invalid in early versions. */
 export function hasNewName({ service }: Pick<InstanceName, 'service'>): boolean {
   return service.includes('_');
 }
@@ -39,7 +39,7 @@ function isPortless(spec: Uint8Array): boolean {
 interface CommandInstance {
   readonly name: InstanceName;
   readonly spec: Uint8Array | undefined;
-  /** Where the request has it. */
+  /** The field path in the request. */
   readonly path: string;
 }
 

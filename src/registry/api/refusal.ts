@@ -13,7 +13,7 @@ import { apiBounds } from '../../base/limits/bounds.ts';
 /** Reasons that end a stream because of its session, not because of a field of the request. */
 const over: ReadonlySet<RefusalReason> = new Set(['UNKNOWN_SESSION', 'SESSION_TAKEN']);
 
-/** The error for a command that apply has refused. */
+/** The error for a command that apply has rejected. */
 export function refusal(body: CommandBody, result: Refusal): RollcallError {
   const { reason } = result;
   const message = 'message' in result ? result.message : textOf(body, result);
@@ -30,7 +30,7 @@ export function printedName({ namespace, service, id }: InstanceName): string {
   return `${namespace}/${service}/${id}`;
 }
 
-/** Made when it is read and never stored, so every version may change it. */
+/** The message is never stored, so any version may change it. */
 function textOf(body: CommandBody, { problem, found, item }: RefusalFacts): string {
   switch (problem) {
     case 'instance-absent':
@@ -60,7 +60,7 @@ function textOf(body: CommandBody, { problem, found, item }: RefusalFacts): stri
     case 'instance-changed':
       return `${printedName(instanceIn(body, item))} was changed at revision ${found}: read it again and retry`;
     case 'right-withdrawn':
-      return 'a right was withdrawn while the request was on its way; try again';
+      return 'a permission was revoked while the request was in flight; try again';
     case 'request-id-reused':
       return 'this request id was used for another request; use a new id for each request';
     case 'request-ids-full':

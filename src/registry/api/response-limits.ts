@@ -1,7 +1,7 @@
 import { RollcallError } from '../../base/errors.ts';
 
 export const responseLimits = {
-  /** Of all large responses of one interface that their clients have not read yet. */
+  /** The total size of unread large responses, per front end. */
   unreadBytesMax: 256 * 1024 * 1024,
   /** Responses up to this size do not count. Those of all writes are smaller, so an applied write is never rejected. */
   smallBytesMax: 128 * 1024,

@@ -6,7 +6,7 @@ interface SeenRecords<Row> {
   readonly namespace: string;
   readonly prefix: string;
   readonly kind: RecordKind;
-  /** Those whose names begin with a prefix, in order. */
+  /** Returns the rows whose names begin with a prefix, in order. */
   readonly read: (prefix: string) => Iterable<Row>;
   readonly nameOf: (row: Row) => string;
 }

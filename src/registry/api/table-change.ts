@@ -6,8 +6,8 @@ import type { CommandBody } from '../../core/state-machine/types.ts';
  * The body of a command that changes a table. A request that is just within its own limit may become a longer command,
  * which no entry of the log can hold.
  *
- * @param command As the table encodes it.
- * @param field Of the request: what to make smaller.
+ * @param command The encoded table command.
+ * @param field The request field to name in the error.
  * @throws RollcallError INVALID_FIELD
  */
 export function tableChange(

@@ -32,12 +32,12 @@ export interface Caller extends Identity {
   readonly deadlineMs?: number | undefined;
   /** The caller's address for other machines, if the member can see it. */
   readonly address?: () => string | undefined;
-  /** Of a call that is traced. */
+  /** Set if the call is traced. */
   readonly span?: CallSpan | undefined;
 }
 
 /**
- * A spec that was decoded strictly and whose every field is within its bounds. `bytes` is what the client sent, with
+ * A spec that was decoded strictly and whose every field is within its limits. `bytes` is what the client sent, with
  * the metadata in order of its keys.
  */
 export interface CheckedSpec {
@@ -101,7 +101,7 @@ export interface UpdateRequest {
 }
 export interface SetStatusRequest {
   readonly name: InstanceName;
-  /** As rollcall.v1.InstanceStatus numbers it. */
+  /** A rollcall.v1.InstanceStatus. */
   readonly status: number;
   readonly incarnation: number;
   readonly requestId: string;
@@ -236,7 +236,7 @@ export interface WatchCreateRequest extends Omit<WatchSpec, 'linearizable' | 're
 export interface WatchSession {
   create(request: WatchCreateRequest): void;
   cancel(watchId: Uint64): void;
-  /** An ack of what was not sent ends that watch with INVALID_FIELD. */
+  /** An ack of an unsent revision ends that watch with INVALID_FIELD. */
   ack(watchId: Uint64, revision: number): void;
   drained(): void;
   close(): void;
@@ -252,13 +252,13 @@ export interface SessionOpenRequest {
   readonly sessionId: number;
   readonly ttlMs: number;
   readonly requestId: string;
-  /** Which of its streams this is, above 1; 0 with a new session. */
+  /** The stream's sequence number within the session, from 2; 0 for a new session. */
   readonly attachment: number;
   /** The cluster of `sessionId`; '' if the client does not know it. */
   readonly clusterId: string;
 }
 
-/** What follows on it. */
+/** Any later message of a session's stream. */
 export type SessionMessage =
   | {
       readonly kind: 'write';
@@ -277,7 +277,7 @@ export type CheckedOperation =
   | { readonly kind: 'update'; readonly spec: CheckedSpec; readonly incarnation: number }
   | { readonly kind: 'deregister'; readonly name: InstanceName; readonly incarnation: number; readonly reason: string };
 
-/** What a session's stream is sent. */
+/** A message to a session's client. */
 export type SessionAnswer =
   | {
       readonly kind: 'opened';
@@ -299,12 +299,12 @@ export type SessionAnswer =
   /** The member is about to stop. */
   | { readonly kind: 'going' };
 
-/** `message` is '' but for what was refused. */
+/** `message` is '' unless the operation was rejected. */
 export interface SessionResult extends SessionOutcome {
   readonly message: string;
 }
 
-/** Where a session's answers go. */
+/** Receives a session's responses. */
 export interface SessionSink {
   send(answer: SessionAnswer): void;
   /** The stream is over: with an error, or undefined after the client's half-close was carried out. Called once. */
@@ -326,7 +326,7 @@ export interface SessionCall {
 }
 
 /**
- * The use cases behind every front end. Requests are parsed (form and bounds checked by the functions of
+ * The use cases behind every front end. Requests are parsed (form and limits checked by the functions of
  * api/parse-*.ts) before they come here. All promises reject with RollcallError only; anything else is a broken
  * invariant.
  */
@@ -353,17 +353,17 @@ export interface RegistryApi {
   openWatch(sink: WatchSink, caller: Caller): WatchSession;
 }
 
-/** One member as the asked one sees it. */
+/** One member as the responding one sees it. */
 export interface MemberStatus {
   readonly memberId: string;
   readonly peerAddress: string;
   /** '' where not known. */
   readonly clientAddress: string;
   readonly reachable: boolean;
-  /** Only if the answering member leads. */
+  /** Set only if the responding member is the leader. */
   readonly matchIndex: number;
   readonly replicationState: string;
-  /** Since its last message; 0 for the asked member, its uptime for one never heard. */
+  /** Time since its last message; 0 for the responding member, and that member's uptime if there was none. */
   readonly lastContactMs: number;
   /** Undefined before the member knows of a cluster. */
   readonly kind: RecordedMember['kind'] | undefined;
@@ -371,7 +371,7 @@ export interface MemberStatus {
 
 export interface ClusterStatus {
   readonly replica: ReplicaStatus;
-  /** By member id, the asked member included. */
+  /** By member id, the responding member included. */
   readonly members: readonly MemberStatus[];
   readonly version: string;
   readonly instances: number;
@@ -382,21 +382,21 @@ export interface ClusterStatus {
   /** Streams of sessions that are open on this member. */
   readonly sessionStreams: number;
   readonly configKeys: number;
-  /** With former versions. */
+  /** Includes old versions. */
   readonly configBytes: number;
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
 }
 
-/** What an operator asks. */
+/** The cluster admin API. */
 export interface ClusterApi {
-  /** What this member knows, at once, also without a leader. */
+  /** This member's local view; needs no leader. */
   status(caller: Caller): ClusterStatus;
-  /** Who belongs to the cluster as the log of this member has it, at once, also without a leader. */
+  /** The membership according to this member's log; needs no leader. */
   listMembers(caller: Caller): Promise<RecordedMembership>;
   /** Resolves once the change is committed and in force. */
   changeMembership(request: ChangeMembershipRequest, caller: Caller): Promise<RecordedMembership>;
-  /** '': to the member that is furthest. Resolves with who leads then. */
+  /** An empty `to` picks the most up-to-date member. Resolves with the new leader. */
   transferLeadership(to: string, caller: Caller): Promise<string>;
   /** The whole state as a file, in parts. */
   backup(caller: Caller, isStale?: boolean): AsyncIterable<BackupPart>;
@@ -405,12 +405,12 @@ export interface ClusterApi {
 export interface ChangeMembershipRequest {
   readonly order: MembershipOrder;
   readonly force: boolean;
-  /** For people; may be empty. */
+  /** Free text; may be empty. */
   readonly reason: string;
 }
 
 export interface WhoAmIRequest {
-  /** Undefined: no question. */
+  /** The permission to test, if any. */
   readonly right: ({ readonly verb: Verb } & Pick<Rule, 'kind' | 'name'>) | undefined;
 }
 
@@ -430,18 +430,18 @@ export interface CreateTokenRequest {
   readonly ttlMs: number;
   /** SHA-256, 64 hexadecimal digits. */
   readonly hash: string;
-  /** The name has a token, and this is a further one. */
+  /** Adds a token to an existing name. */
   readonly renew: boolean;
 }
 
 /** All tokens of a name, or one token. */
 export type RevokeTokenRequest = { readonly name: string } | { readonly id: string };
 
-/** Who may do what. Each call but the first is for administrators. */
+/** The access control API. All calls except `whoAmI` are for administrators. */
 export interface AccessApi {
   whoAmI(request: WhoAmIRequest, caller: Caller): Promise<WhoAmIAnswer>;
   listRoles(caller: Caller): Promise<{ readonly roles: readonly NamedRole[]; readonly enforcement: Enforcement }>;
-  /** Resolves with whether it was another. */
+  /** Resolves with whether it changed. */
   putRole(role: NamedRole, caller: Caller): Promise<boolean>;
   /** Resolves with whether it existed. */
   deleteRole(name: string, caller: Caller): Promise<boolean>;
@@ -450,7 +450,7 @@ export interface AccessApi {
   createToken(request: CreateTokenRequest, caller: Caller): Promise<number>;
   /** Resolves with whether it existed. */
   revokeToken(request: RevokeTokenRequest, caller: Caller): Promise<boolean>;
-  /** Resolves with whether it was another. */
+  /** Resolves with whether it changed. */
   setEnforcement(enforcement: Enforcement, caller: Caller): Promise<boolean>;
 }
 

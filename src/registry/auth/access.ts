@@ -318,7 +318,7 @@ export class Access {
     if (target === undefined) return undefined;
     const kind = 'kind' in permission ? permission.kind : 'service';
     const what = [verb ?? 'use', target === everything ? 'everything' : target || `any ${kind}`].join(' ');
-    if (actor !== anonymous) return { target, error: denied(`${actor} has no permission to ${what}`) };
+    if (actor !== anonymous) return { target, error: denied(`${actor} has no right to ${what}`) };
     const hint = 'call with a certificate or a token that has this permission';
     return { target, error: unauthenticated(`a credential is required to ${what}: ${hint}`) };
   }

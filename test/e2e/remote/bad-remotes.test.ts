@@ -93,7 +93,7 @@ it('a remote that hangs', async () => {
   const member = await FakeMember.start({ unary: () => 'hang' });
   onTestFinished(() => member.kill());
   await here.client.setRemote('silent', { servers: [member.address] });
-  await expectNamed('silent', /no answer within 2000 ms/);
+  await expectNamed('silent', /no response within 2000 ms/);
   await expect.poll(() => here.cluster.logTail('a'), soon).toMatch(/silent.*a remote cluster is unreachable/);
 });
 

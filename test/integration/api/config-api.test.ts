@@ -90,7 +90,7 @@ describe('a key', () => {
     expect((await config.get('steps')).entry?.text).toBe('2');
     await config.rollback('steps', { toVersion: 1 });
     expect((await config.get('steps')).entry?.text).toBe('1');
-    await expect(config.rollback('steps', { toVersion: 99 })).rejects.toThrow('known are 5, 4, 3, 2, 1');
+    await expect(config.rollback('steps', { toVersion: 99 })).rejects.toThrow('available versions: 5, 4, 3, 2, 1');
   });
 });
 

@@ -61,7 +61,7 @@ describe('the limits of roles and tokens', () => {
     const role = (i: number) => ({ name: `role-${i}`, rules: [], identities: [] });
     for (let i = 1; i < 1_000; i++) change({ kind: 'put-role', ...role(i) });
     expect(await api.putRole(role(1_000), caller)).toBe(true);
-    await expect(api.putRole(role(1_001), caller)).rejects.toThrow('one more than the 1000 roles');
+    await expect(api.putRole(role(1_001), caller)).rejects.toThrow('exceed the limit of 1000 roles');
   });
 
   it('are 10,000 tokens, and a repeated request is no further one', async () => {
@@ -74,9 +74,9 @@ describe('the limits of roles and tokens', () => {
     nowMs = 500;
     expect(await api.createToken(last, caller)).toBe(1_001);
     const more = api.createToken({ ...last, name: 'more', hash: hashOf(10_001) }, caller);
-    await expect(more).rejects.toThrow('one more than the 10000 tokens');
+    await expect(more).rejects.toThrow('exceed the limit of 10000 tokens');
     const renewed = api.createToken({ ...last, hash: hashOf(10_001), renew: true }, caller);
-    await expect(renewed).rejects.toThrow('one more than the 10000 tokens');
+    await expect(renewed).rejects.toThrow('exceed the limit of 10000 tokens');
   });
 
   it('are ten years for a token', () => {
@@ -127,7 +127,7 @@ describe('a renewed token', () => {
       api.createToken({ ...request, renew: i > 1, hash: hashOf(i) }, caller);
     await expect(renew(2)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
     for (let i = 1; i <= accessBounds.tokensOfNameMax; i++) await renew(i);
-    await expect(renew(99)).rejects.toThrow('has 10 valid tokens, the most');
+    await expect(renew(99)).rejects.toThrow('has 10 valid tokens, the limit');
     const older = setUp({ level: 7 }).api;
     await older.createToken({ ...request, renew: false, hash: hashOf(1) }, caller);
     const refused = older.createToken({ ...request, hash: hashOf(2) }, caller);

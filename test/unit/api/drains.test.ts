@@ -136,7 +136,7 @@ describe('a drain', () => {
       });
     }
     await nth(0);
-    await expect(nth(apiBounds.drainsMax)).rejects.toThrow('selector: would be one more than the 1000 drains');
+    await expect(nth(apiBounds.drainsMax)).rejects.toThrow('selector: would exceed the limit of 1000 drains');
     await nth(0);
     await undrain(double, { selector: { id: 'i0' } });
     await nth(apiBounds.drainsMax);

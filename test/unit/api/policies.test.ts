@@ -145,7 +145,7 @@ it('a cluster takes so many policies that the largest ones fit one answer', asyn
   }));
   const largest = { namespace: 'n'.repeat(128), reason: 'r'.repeat(256), route: { shares } };
   for (let i = 0; i < apiBounds.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
-  await expect(route(double, { v2: 1 })).rejects.toThrow('one more than the 1000 policies');
+  await expect(route(double, { v2: 1 })).rejects.toThrow('exceed the limit of 1000 policies');
   expect(await set(double, { ...largest, service: '0'.padEnd(128, 's') })).toMatchObject({ existed: true });
   const response = await responseOf('ListPolicies', { traffic: { listPolicies: () => list(double, {}) } });
   expect(response.length).toBeLessThan(apiBounds.pageBytesMax);

@@ -36,18 +36,18 @@ const text = (value: string): number[] => [...Buffer.from(value)];
 describe('strict decoding', () => {
   const spec = specBytes();
   const cases: readonly [what: string, bytes: Uint8Array, refusal: string | RegExp][] = [
-    ['a singular field twice', joined(spec, sized(2, text('other'))), 'instance.service: is there twice, send it once'],
-    ['the same value twice', joined(spec, sized(2, text('cart'))), 'instance.service: is there twice, send it once'],
-    ['a message twice', joined(spec, sized(9, []), sized(9, [])), 'instance.locality: is there twice, send it once'],
+    ['a singular field twice', joined(spec, sized(2, text('other'))), 'instance.service: appears twice, send it once'],
+    ['the same value twice', joined(spec, sized(2, text('cart'))), 'instance.service: appears twice, send it once'],
+    ['a message twice', joined(spec, sized(9, []), sized(9, [])), 'instance.locality: appears twice, send it once'],
     [
       'a map key twice',
       joined(spec, sized(8, sized(1, text('k'))), sized(8, sized(1, text('k')))),
-      /^instance.metadata\[1\].key: "k" is there twice/,
+      /^instance.metadata\[1\].key: "k" appears twice/,
     ],
     [
       'a key twice in one pair',
       joined(spec, sized(8, [...sized(1, text('k')), ...sized(1, text('l'))])),
-      /^instance.metadata\[0\].key: is there twice/,
+      /^instance.metadata\[0\].key: appears twice/,
     ],
     ['bad UTF-8', joined(spec, sized(5, [0xc3, 0x28])), /^instance.version: text is not UTF-8/],
     ['an encoded surrogate', joined(spec, sized(5, [0xed, 0xa0, 0x80])), /^instance.version: text is not UTF-8/],

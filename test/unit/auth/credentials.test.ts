@@ -14,7 +14,7 @@ it('refuses an identity of more than 256 bytes, and says what to use instead', a
   expect(await credentials.verify(longest)).toEqual({ actor: `jwt:https://k:${longest}`, expiresMs: 9e15 });
   expect(await credentials.verify(`${longest}x`)).toMatchObject({
     reason: 'UNAUTHENTICATED',
-    message: expect.stringMatching(/ more than 256 bytes together; use a certificate, or a token of `rollcall token/),
+    message: expect.stringMatching(/ more than 256 bytes together; use a certificate, or a token from `rollcall token/),
   });
 });
 

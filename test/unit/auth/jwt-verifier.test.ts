@@ -61,12 +61,12 @@ const refusals: readonly (readonly [string, () => Promise<string>, RegExp])[] = 
   ['that expires now', () => signed(clock, key, { exp: inSeconds(clock, 0) }), /has expired/],
   ['without exp', () => signed(clock, key, { exp: undefined }), /no claim "exp"/],
   ['without sub', () => signed(clock, key, { sub: undefined }), /no claim "sub"/],
-  ['with an empty sub', () => signed(clock, key, { sub: '' }), /no text as its subject/],
+  ['with an empty sub', () => signed(clock, key, { sub: '' }), /empty or non-string subject/],
   ['of another issuer', () => signed(clock, key, { iss: 'https://other.example' }), /issuer that is not configured/],
   ['without issuer', () => signed(clock, key, { iss: undefined }), /issuer that is not configured/],
   ['that is valid in 31 s', () => signed(clock, key, { nbf: inSeconds(clock, 31) }), /not valid yet/],
   ['of a key that is not published', () => signed(clock, other), /a key that its issuer does not publish/],
-  ['of another key under a published id', () => signed(clock, { ...other, kid: 'first' }), /wrong signature/],
+  ['of another key under a published id', () => signed(clock, { ...other, kid: 'first' }), /invalid signature/],
   ['signed with another algorithm', async () => signed(clock, await newKey('first', 'ES384')), /not signed with ES256/],
   [
     'without a signature',
@@ -168,7 +168,7 @@ describe('many tokens at once', () => {
     const forged = await Promise.all(tokens.map((_, i) => signed(clock, { ...other, kid: 'first' }, { sub: `${i}` })));
     const signatures = watchedSignatures();
     const all = await Promise.all(forged.map((token) => refusalOf(verifier, token)));
-    expect(new Set(all.map(({ message }) => message))).toEqual(new Set(['the token has a wrong signature']));
+    expect(new Set(all.map(({ message }) => message))).toEqual(new Set(['the token has an invalid signature']));
     expect(signatures).toEqual({ count: 40, most: jwtBounds.atOnceMax });
     expect(await verifier.verify(await signed(clock, key))).toMatchObject({ subject: 'web' });
   });
@@ -194,7 +194,7 @@ describe('the keys of an issuer', () => {
     expect(keys.reloads).toBe(1);
   });
 
-  it('are read again for a wrong signature, since a new key may have the old id or none', async () => {
+  it('are read again for an invalid signature, since a new key may have the old id or none', async () => {
     const keys = new KeysDouble(key);
     const verifier = await verifierWith(keys);
     await verifier.verify(await signed(clock, key));

@@ -58,9 +58,9 @@ describe('YAML', () => {
     ['at: !!timestamp 2020-01-01\n', /^f:1: !!timestamp is not a supported tag/],
     ['a: *b\nb: &b 1\n', /^f:1: \*b has no &b before it/],
     ['a: &a [*a]\n', /^f:1: \*a has no &a before it/],
-    ['? [a]\n: 1\n', /^f:1: has a list or a group of keys as a key/],
-    ['a: "\\ud800"\n', /^f:1: has half of a character/],
-    ['```yaml\na: 1\n```\n', /^f:1: is the border of a Markdown code block; remove it$/],
+    ['? [a]\n: 1\n', /^f:1: has a list or a map as a key/],
+    ['a: "\\ud800"\n', /^f:1: has a lone surrogate/],
+    ['```yaml\na: 1\n```\n', /^f:1: is a Markdown code fence; remove it$/],
     ['[', /^f:1: is not valid YAML: /],
   ])('refuses %j by its cause', (text, problem) => {
     expect(problemsIn(text)[0]).toMatch(problem);

@@ -65,8 +65,8 @@ it('reports that the leader does not take are refused with the reason', async ()
   await cluster.add('checked', 4, { kind: CheckKind.CHECK_KIND_TCP });
   await cluster.add('unchecked', 5, undefined);
   expect(await refusal(report('absent'))).toBe('UNKNOWN_INSTANCE: default/web/absent is not registered');
-  expect(await refusal(report('checked'))).toMatch(/^INVALID_FIELD: key.id: .* has no check of the kind TTL/);
-  expect(await refusal(report('unchecked'))).toMatch(/^INVALID_FIELD: key.id: .* has no check of the kind TTL/);
+  expect(await refusal(report('checked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
+  expect(await refusal(report('unchecked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
   await cluster.add('replaced', 6, ttl);
   expect(await refusal(report('replaced', { incarnation: 1 }))).toMatch(/^SUPERSEDED: .* is now incarnation \d+$/);
 });

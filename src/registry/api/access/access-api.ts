@@ -40,7 +40,7 @@ export interface AccessApiOptions {
 /** More would make each member slow to read them. */
 const rolesMax = 1_000;
 const tokensMax = 10_000;
-/** They go into one answer. */
+/** All roles must fit in one response. */
 const rolesBytesMax = 2 * 1_024 * 1_024;
 
 /** Reads and changes roles, tokens and their enforcement. */
@@ -96,7 +96,7 @@ export class ReplicatedAccessApi implements AccessApi {
     switch (outcome) {
       case 'changed':
       case 'unchanged':
-        // A repeat has found the token of the first attempt.
+        // A retry finds the token of the first attempt.
         return tokenIn(this.#table, hash)?.expiresMs ?? expiresMs;
       case 'taken': {
         const other = tokenIn(this.#table, hash);
@@ -111,7 +111,10 @@ export class ReplicatedAccessApi implements AccessApi {
         throw invalidField('name', `is ${name}, which has no token to renew; create the first one`);
       case 'full': {
         const { tokensOfNameMax } = accessBounds;
-        throw invalidField('name', `is ${name}, which has ${tokensOfNameMax} valid tokens, the most; revoke one first`);
+        throw invalidField(
+          'name',
+          `is ${name}, which has ${tokensOfNameMax} valid tokens, the limit; revoke one first`,
+        );
       }
       default:
         return unreachable(outcome);
@@ -152,7 +155,7 @@ export class ReplicatedAccessApi implements AccessApi {
     if (change.kind === 'put-role' && change.rules.some(({ kind }) => kind !== 'service')) {
       await needFeature(this.#replica, 'role.rules', 'configuration');
     }
-    await checkCaughtUp(this.#replica, () => this.#checkRoom(change));
+    await checkCaughtUp(this.#replica, () => this.#checkCapacity(change));
     const body = tableChange(accessTableName, encodeAccessCommand(change), 'role');
     const guard = allowedAt === undefined ? {} : { allowedAt };
     const result = await this.#replica.execute(
@@ -167,7 +170,7 @@ export class ReplicatedAccessApi implements AccessApi {
     return outcome;
   }
 
-  #checkRoom(change: AccessCommand): void {
+  #checkCapacity(change: AccessCommand): void {
     const table = this.#table;
     const isNewToken =
       (change.kind === 'put-token' && table.get('name', change.name) === undefined) ||
@@ -184,5 +187,5 @@ export class ReplicatedAccessApi implements AccessApi {
 }
 
 function tooMany(max: number, what: string): RollcallError {
-  return invalidField('name', `would be one more than the ${max} ${what} that a cluster can have; remove some first`);
+  return invalidField('name', `would exceed the limit of ${max} ${what} per cluster; remove some first`);
 }

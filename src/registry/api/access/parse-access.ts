@@ -19,8 +19,7 @@ import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 import type { CreateTokenRequest, NamedRole, RevokeTokenRequest, WhoAmIRequest } from '../types.ts';
 
-// Requests about rights, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses access control requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9._@-]{0,63}$/;
 const identityPattern = /^(?:anonymous|dns|(?:cert|token):[!-~]+|jwt:[!-~]+:[!-~]+)$/;
@@ -97,11 +96,11 @@ function checkIdentity(field: string, identity: string): void {
 
 function verbsOf(field: string, numbers: readonly number[]): readonly Verb[] {
   const named = [...new Set(numbers)].toSorted((a, b) => a - b).map((number) => verbs[number - 1]);
-  if (named.length === 0 || named.includes(undefined)) throw invalidField(field, `must be some of ${verbs.join(', ')}`);
+  if (named.length === 0 || named.includes(undefined)) throw invalidField(field, `must be any of ${verbs.join(', ')}`);
   return named.map((verb) => must(verb, 'a verb'));
 }
 
-/** What a rule is about. */
+/** The records that a rule applies to. */
 function recordsOf(
   path: string,
   { key, lock, service }: { readonly key: string; readonly lock: string; readonly service: string },
@@ -114,16 +113,13 @@ function recordsOf(
   const name = key || lock;
   const [, namespace = '', rest = ''] = /^([^/]+)\/([!-~]*)$/.exec(name) ?? [];
   if (name !== '*' && rest === '') {
-    throw invalidField(
-      joinPath(path, kind),
-      `is ${quoted(name)}, must be namespace/${kind}, perhaps with "*" at its end`,
-    );
+    throw invalidField(joinPath(path, kind), `is ${quoted(name)}, must be namespace/${kind}, optionally ending in "*"`);
   }
   if (name !== '*') checkedNamespace(joinPath(path, kind), namespace);
   return { kind, name };
 }
 
-/** `namespace/service`, or the beginning of such names and `*`, with the namespace if it was left out. */
+/** Parses `namespace/service`, or a prefix followed by `*`, and fills in the default namespace. */
 function servicePattern(field: string, text: string): string {
   checkPresent(field, text);
   if (text === '*') return text;

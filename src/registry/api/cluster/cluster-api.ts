@@ -34,7 +34,7 @@ const methodOfOrder = {
   replace: 'ReplaceMember',
 } as const satisfies Record<ChangeMembershipRequest['order']['kind'], GuardedMethod>;
 
-/** What one member knows about itself and the others, and the changes that operators make to the cluster. */
+/** Cluster status as seen by this member, and admin operations. */
 export class ReplicaClusterApi implements ClusterApi {
   readonly #options: ClusterApiOptions;
 

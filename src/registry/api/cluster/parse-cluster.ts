@@ -5,8 +5,7 @@ import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { ChangeMembershipRequest } from '../types.ts';
 
-// Orders about the cluster itself, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses cluster admin requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 /** ListMembersRequest has no fields yet; only its form is checked. */
 export function parseListMembers(bytes: Uint8Array): void {

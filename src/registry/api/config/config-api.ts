@@ -44,7 +44,7 @@ import type { Caller, Header } from '../types.ts';
 
 export interface ConfigApiOptions extends TableWatchParts {
   readonly admission: Admission;
-  /** Default: its quotas are in no metrics. */
+  /** Default: quota usage is not exported as metrics. */
   readonly quotas?: Quotas | undefined;
 }
 
@@ -55,11 +55,11 @@ interface Change extends ConfigCommand {
 
 interface OneChange extends Pick<Change, 'namespace' | 'reason' | 'requestId'> {
   readonly operation: ConfigOperation;
-  /** Undefined: any; 0: the key must not be there. */
+  /** Undefined: any; 0: the key must not exist. */
   readonly ifVersion: number | undefined;
 }
 
-/** Keys with their values, for the services of a cluster. */
+/** The replicated key-value store for service configuration. */
 export class ReplicatedConfigApi implements ConfigApi {
   readonly #options: ConfigApiOptions;
   readonly #watches: TableWatchHub;
@@ -137,7 +137,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     const known = configVersionsIn(this.#table, namespace, key).flatMap((each) => (each.isDeleted ? [] : each.version));
     if (known.length === 0) throw invalidField('key', `is "${key}", which has no versions`);
     const wanted = toVersion === 0 ? 'no earlier value' : `no value of version ${toVersion}`;
-    throw invalidField('to_version', `${key} has ${wanted}; known are ${known.toReversed().join(', ')}`);
+    throw invalidField('to_version', `${key} has ${wanted}; available versions: ${known.toReversed().join(', ')}`);
   }
 
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
@@ -162,7 +162,7 @@ export class ReplicatedConfigApi implements ConfigApi {
       return { header, version: outcome.version, changed: outcome.isChanged };
     }
     if (ifVersion === 0) {
-      throw new RollcallError('ALREADY_REGISTERED', `there is a key ${key} already`, { field: 'if_absent' });
+      throw new RollcallError('ALREADY_REGISTERED', `the key ${key} already exists`, { field: 'if_absent' });
     }
     await this.#options.replica.waitForRevision(header.revision);
     const present = configKeyIn(this.#table, change.namespace, key)?.version ?? 0;

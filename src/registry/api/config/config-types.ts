@@ -23,7 +23,7 @@ export interface ListConfigRequest extends Freshness {
   readonly afterKey: string;
 }
 
-/** What every change says. */
+/** Fields common to all writes. */
 interface ConfigChange {
   readonly namespace: string;
   readonly reason: string;
@@ -32,7 +32,7 @@ interface ConfigChange {
 
 export interface PutConfigRequest extends ConfigChange {
   readonly operation: Extract<ConfigOperation, { kind: 'put' }>;
-  /** Undefined: any; 0: the key must not be there. */
+  /** Undefined: any; 0: the key must not exist. */
   readonly ifVersion: number | undefined;
 }
 
@@ -49,7 +49,7 @@ export interface TxnConfigRequest extends ConfigChange {
 
 export interface RollbackConfigRequest extends ConfigChange {
   readonly key: string;
-  /** 0: the one before the present one. */
+  /** 0: the previous version. */
   readonly toVersion: number;
   readonly ifVersion: number | undefined;
 }
@@ -84,11 +84,11 @@ export interface ConfigApi {
   get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer>;
   list(request: ListConfigRequest, caller: Caller): Promise<KeysAnswer>;
   put(request: PutConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
-  /** Resolves with whether the key was there. */
+  /** Resolves with whether the key existed. */
   delete(request: DeleteConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
   txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigAnswer>;
   history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysAnswer>;
   rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
-  /** Until the signal is aborted; rejects if the watch cannot go on. */
+  /** Runs until the signal is aborted; rejects if the watch cannot continue. */
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncIterable<ConfigBatch>;
 }

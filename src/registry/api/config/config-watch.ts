@@ -12,7 +12,7 @@ import type { TableChange, TableReader } from '../../../core/state-machine/table
 import type { WatchConfigRequest } from './config-types.ts';
 import type { WatchedTable } from './table-watch-hub.ts';
 
-/** Of an entry besides its value, at most. */
+/** The maximum size of an entry, excluding its value. */
 const entryBytesMax = 1_536;
 
 /** The keys that begin with a prefix. */
@@ -30,7 +30,7 @@ export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedT
   };
 }
 
-/** What an entry takes in an answer, at most. */
+/** An upper bound on an entry's size in a response. */
 export function entryBytes({ value }: Pick<ConfigKey, 'value'>): number {
   return value.length + entryBytesMax;
 }

@@ -6,7 +6,7 @@ import { apiBounds } from '../../../base/limits/bounds.ts';
 import { checkCaughtUp } from '../caught-up.ts';
 import { checkPresent, checkVisible } from '../../../base/limits/field-checks.ts';
 
-// What every change of keys must keep. Each throws RollcallError.
+// Validation shared by all key writes. Each function throws RollcallError.
 
 export function checkKey(field: string, key: string): void {
   checkPresent(field, key);
@@ -24,9 +24,9 @@ export function checkKeyValue(field: string, value: Uint8Array): void {
 }
 
 /**
- * Other members may write at the same time, so there can be a few more.
+ * Enforces the key limit. Concurrent writes on other members may exceed it slightly.
  *
- * @param written Keys that are there afterwards.
+ * @param written Keys that exist after the write.
  */
 export function checkKeyRoom(replica: Replica, namespace: string, written: readonly string[]): Promise<void> {
   return checkCaughtUp(replica, () => {

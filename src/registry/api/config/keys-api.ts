@@ -57,11 +57,11 @@ export interface StepsRequest {
 }
 
 export interface StepsAnswer extends StepsResult {
-  /** At which they were made, or read. */
+  /** The revision of the write or read. */
   readonly revision: number;
 }
 
-/** Keys as clients of Consul change them, and the sessions that hold some. */
+/** Consul-style key operations, and the sessions that lock keys. */
 export interface KeysApi {
   make(request: StepsRequest, caller: Caller): Promise<StepsAnswer>;
   /** Resolves with its lease. */
@@ -161,7 +161,7 @@ export class ReplicatedKeysApi implements KeysApi {
     const { leaseId } = granted;
     const { failures } = await this.#write({ kind: 'open-session', ...session, leaseId }, caller, subject);
     if (failures.length === 0) return leaseId;
-    throw new RollcallError('NOT_PROPOSED', 'the session ended before it was there; open another one', {
+    throw new RollcallError('NOT_PROPOSED', 'the session ended while it was being created; open another one', {
       retryAfterMs: apiBounds.overloadedRetryAfterMs,
     });
   }
@@ -253,7 +253,7 @@ function checkSteps(steps: readonly KeyStep[]): void {
   }
 }
 
-/** As rules name them. */
+/** The targets of the steps, as rules name them. */
 function targetsOf(namespace: string, steps: readonly KeyStep[]): readonly string[] {
   const names = steps.map((step) => ('prefix' in step ? `${step.prefix}*` : step.key));
   return [...new Set(names)].map((name) => `${namespace}/${name}`);

@@ -26,8 +26,7 @@ import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 
-// Requests about configuration, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses configuration requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseGetConfig(bytes: Uint8Array): GetConfigRequest {
   const { consistency, min_revision: minRevision, ...name } = decodeRequest(tables.GetConfigRequest, bytes).values;
@@ -115,7 +114,7 @@ function operationsOf(field: string, operations: readonly Operation[]): ConfigOp
   return operations.map(({ values }, i): ConfigOperation => {
     const path = `${field}[${i}]`;
     const key = checkedKey(joinPath(path, 'key'), values.key);
-    if (keys.has(key)) throw invalidField(joinPath(path, 'key'), `${quoted(key)} is there twice; write each key once`);
+    if (keys.has(key)) throw invalidField(joinPath(path, 'key'), `${quoted(key)} appears twice; write each key once`);
     keys.add(key);
     const { flags, secret, value } = values;
     const isEmpty = flags === 0 && !values.exact_flags && !secret && value.length === 0;

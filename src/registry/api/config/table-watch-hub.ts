@@ -18,33 +18,33 @@ import type { Caller, Header } from '../types.ts';
 export interface TableWatchParts {
   readonly replica: FollowedReplica;
   readonly clock: Clock;
-  /** Default: its quotas are in no metrics. */
+  /** Default: quota usage is not exported as metrics. */
   readonly quotas?: Quotas | undefined;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
 }
 
-/** What is watched of a table, and how it is told. */
+/** The watched part of a table, and how its records become entries. */
 export interface WatchedTable<Entry> {
   readonly table: string;
-  /** Its ids have no numbers, and its changes are remembered. */
+  /** Must be a scope with non-numeric ids and a change history. */
   readonly scope: string;
-  /** Of the ids that are covered. */
+  /** The prefix of the watched ids. */
   readonly prefix: string;
-  /** What people call the records. */
+  /** The name of the records in error messages. */
   readonly noun: string;
-  /** The right to call the method for the target. */
+  /** The caller needs permission to call `method` on `target`. */
   readonly method: GuardedMethod;
   readonly target: string;
   readonly fromRecord: (record: TableRecord) => Entry;
   readonly fromChange: (change: TableChange, table: TableReader) => Entry;
-  /** What an entry takes in an answer, at most. */
+  /** An upper bound on an entry's size in a response. */
   readonly bytesOf: (entry: Entry) => number;
 }
 
-/** Where a watch goes on. */
+/** The resume point of a watch. */
 export interface ResumedWatch {
-  /** 0: it begins. */
+  /** 0: a new watch. */
   readonly resumeRevision: number;
   readonly clusterId: string;
 }
@@ -57,7 +57,7 @@ export interface TableBatch<Entry> {
   readonly more: boolean;
 }
 
-/** How often a quiet watch says that it has missed nothing. */
+/** The interval of progress notifications on an idle watch. */
 const progressMs = 5_000;
 const { configWatchAgeMsMax, configWatchesMax, configWatchPartBytesMax } = apiBounds;
 
@@ -73,7 +73,7 @@ export class TableWatchHub {
 
   /**
    * The records, and then each change, in order. Nothing is read ahead: a slow reader holds one message, and gets a
-   * reset if it falls behind what is remembered.
+   * reset if it falls behind the retained history.
    */
   async *open<Entry>(
     watched: WatchedTable<Entry>,
@@ -84,7 +84,7 @@ export class TableWatchHub {
     const { access, replica } = this.#parts;
     const { method, noun, target } = watched;
     const full = (): RollcallError =>
-      overloaded(`this member has ${configWatchesMax} watches of ${noun}, the maximum; ask another`);
+      overloaded(`this member has ${configWatchesMax} watches of ${noun}, the maximum; try another member`);
     // An evicted watch ends at its next change or progress message.
     const evicted = new AbortController();
     const holding = this.#quota.acquire(quotaKeyOf(caller), () => evicted.abort(full()));
@@ -123,7 +123,7 @@ class WatchedRecords<Entry> {
   readonly #parts: TableWatchParts;
   readonly #watched: WatchedTable<Entry>;
   #sentMs = 0;
-  /** Ends the last wait. The feed knows for those who wait that nothing has changed, however much else has. */
+  /** Ends the last wait. While it lasts, the feed knows that the scope is unchanged, however much else changes. */
   #waiting = new AbortController();
 
   constructor(parts: TableWatchParts, watched: WatchedTable<Entry>) {
@@ -131,7 +131,7 @@ class WatchedRecords<Entry> {
     this.#watched = watched;
   }
 
-  /** Every record, in parts of one turn each. A part begins with what has changed since in the parts before it. */
+  /** Yields all records, one part per turn. Each part starts with any changes to the records already sent. */
   async *all(kind: 'snapshot' | 'reset'): AsyncGenerator<TableBatch<Entry>, void> {
     const { bytesOf, fromRecord, noun, prefix, scope, table } = this.#watched;
     this.revision = this.#parts.replica.state.position.revision;
@@ -157,9 +157,9 @@ class WatchedRecords<Entry> {
   }
 
   /**
-   * What has changed since `revision`, which rises to the end of it: whole revisions, as many as fit a message.
+   * Returns the changes since `revision` and advances it: as many whole revisions as fit in a message.
    *
-   * @param lastId Changes behind it are left out. Default: none are.
+   * @param lastId Omits changes to higher ids. Default: omits none.
    */
   changes(lastId?: string): Entry[] | 'forgotten' {
     const { feed, state } = this.#parts.replica;
@@ -208,7 +208,7 @@ class WatchedRecords<Entry> {
 }
 
 function cutOff(): RollcallError {
-  const message = 'this member has heard no leader for a while, and may have missed changes; ask another';
+  const message = 'this member has lost contact with the leader, and may have missed changes; try another member';
   return new RollcallError('NO_LEADER', message, { retryAfterMs: 500 });
 }
 

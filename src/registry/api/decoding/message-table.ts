@@ -29,7 +29,7 @@ export interface MessageTable {
   readonly fields: Readonly<Record<string, FieldShape>>;
 }
 
-/** A decoded message: values by the names of the proto file, and what it was made of. */
+/** A decoded message: its values by proto field name, and its raw bytes. */
 export interface Decoded<T extends MessageTable> {
   readonly values: { readonly [Name in keyof T['fields']]: Value<T['fields'][Name]> };
   /** The message as it was sent; a part of the request's bytes, not a copy. */

@@ -19,15 +19,15 @@ const bytesWire = 2;
 interface Slot {
   readonly name: string;
   readonly shape: FieldShape;
-  /** A bit of its own for a field that may be there only once; 0 for repeated ones. */
+  /** A unique bit for a singular field, to detect duplicates; 0 for repeated fields. */
   readonly onceBit: number;
 }
 
 /** A table prepared for reading. */
 interface Plan {
-  /** By number of the field. */
+  /** Indexed by field number. */
   readonly slots: readonly (Slot | undefined)[];
-  /** The values of a message without fields, except lists and maps, which each message needs for itself. */
+  /** Default values, except for lists and maps, which cannot be shared between messages. */
   readonly empty: Values;
   readonly lists: readonly string[];
   readonly maps: readonly string[];
@@ -40,9 +40,9 @@ type Values = Record<string, unknown>;
  */
 interface Place {
   readonly outer: Place | undefined;
-  /** The field of `outer`; without one the path that the caller gave. */
+  /** The field name within `outer`; at the root, the path that the caller passed. */
   readonly name: string;
-  /** -1: no element of a list. */
+  /** -1: not a list element. */
   readonly index: number;
 }
 
@@ -50,7 +50,7 @@ interface Place {
 const planOfTable = new WeakMap<MessageTable, Plan>();
 
 /**
- * Decodes one message strictly. Refuses what protobuf tolerates but readers may understand differently: a singular
+ * Decodes one message strictly. Rejects what protobuf tolerates but readers may understand differently: a singular
  * field twice, a map key twice, text that is not UTF-8, varints longer than needed, numbers beyond their type (64-bit
  * ones beyond 2^53 - 1, except ids that are returned unchanged), enum values without a name, a field in another wire
  * type. Skips and counts fields that the table does not have.
@@ -63,7 +63,7 @@ export function decodeStrictly<T extends MessageTable>(table: T, bytes: Uint8Arr
   return decodeMessage(table, bytes, new WireReader(bytes), place) as Decoded<T>;
 }
 
-/** The request of a call, whose size is checked first. Otherwise as above. */
+/** Like `decodeStrictly`, but first checks the size of the request. */
 export function decodeRequest<T extends MessageTable>(table: T, bytes: Uint8Array): Decoded<T> {
   const { requestBytesMax } = apiBounds;
   if (bytes.length <= requestBytesMax) return decodeStrictly(table, bytes);
@@ -92,14 +92,14 @@ function decodeMessage(table: MessageTable, all: Uint8Array, reader: WireReader,
       unknownFields++;
       continue;
     }
-    if ((seen & slot.onceBit) !== 0) throw invalidField(pathOf(place, slot.name), 'is there twice, send it once');
+    if ((seen & slot.onceBit) !== 0) throw invalidField(pathOf(place, slot.name), 'appears twice, send it once');
     seen |= slot.onceBit;
     unknownFields += decodeField(slot, all, reader, values, place);
   }
   return new DecodedMessage(values, unknownFields, all, start, end);
 }
 
-/** Makes `bytes` only on request: few messages need it, and a part of a Buffer costs more than a small message. */
+/** Creates `bytes` lazily: few messages need it, and a subarray costs more than decoding a small message. */
 class DecodedMessage implements Decoded<MessageTable> {
   readonly values: Decoded<MessageTable>['values'];
   readonly unknownFields: number;
@@ -266,13 +266,13 @@ function decodePair(pairs: Map<string, string>, all: Uint8Array, reader: WireRea
   const pair = decodeMessage(pairTable, all, readerOf(reader, place), place) as Decoded<typeof pairTable>;
   const { key, value } = pair.values;
   if (pairs.has(key)) {
-    throw invalidField(pathOf(place, 'key'), `${quoted(key)} is there twice, keys must be unique`);
+    throw invalidField(pathOf(place, 'key'), `${quoted(key)} appears twice, keys must be unique`);
   }
   pairs.set(key, value);
   return pair.unknownFields;
 }
 
-/** Over the message that `inner` is the place of. */
+/** A reader for the sub-message at `inner`. */
 function readerOf(reader: WireReader, inner: Place): WireReader {
   if (reader.wireType !== bytesWire) throw wrongWire(reader, bytesWire, placePath(inner));
   try {
@@ -323,7 +323,7 @@ function readOpaque(reader: WireReader, place: Place, name: string): Uint64 {
   }
 }
 
-/** Packed or one by one: a reader of protobuf takes both. */
+/** Accepts both packed and unpacked encodings, as protobuf requires. */
 function readNumbers(list: number[], reader: WireReader, place: Place, name: string, countMax: number): void {
   if (reader.wireType !== bytesWire) {
     checkRoom(list.length, countMax, place, name);
@@ -349,7 +349,7 @@ function packedOf(reader: WireReader, place: Place, name: string): WireReader {
   }
 }
 
-/** Refuses a further element if there are already `countMax`. */
+/** Rejects a further element if there are already `countMax`. */
 function checkRoom(count: number, countMax: number, place: Place, name: string): void {
   if (count < countMax) return;
   throw invalidField(pathOf(place, name), `has more than ${countMax} elements, at most ${countMax} are allowed`);

@@ -6,7 +6,7 @@ export interface WireField {
   readonly bytes: Uint8Array;
 }
 
-/** The fields of a message that was decoded strictly, in their order. Share its memory. */
+/** The fields of a message that was decoded strictly, in their order. They share its memory. */
 export function fieldsOf(message: Uint8Array): WireField[] {
   const fields: WireField[] = [];
   const reader = new WireReader(message);
@@ -17,7 +17,7 @@ export function fieldsOf(message: Uint8Array): WireField[] {
   return fields;
 }
 
-/** In memory of its own: a small Buffer is a part of a shared pool, which would be kept alive as a whole. */
+/** Joins fields into a new array. A small Buffer would keep its whole shared pool alive. */
 export function messageOf(fields: readonly WireField[]): Uint8Array {
   return new Uint8Array(Buffer.concat(fields.map(({ bytes }) => bytes)));
 }

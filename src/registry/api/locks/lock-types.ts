@@ -31,7 +31,7 @@ export interface UnlockAnswer {
 }
 
 export interface ListedLock extends HeldLock {
-  /** The first of them. */
+  /** The head of the queue. */
   readonly waiters: readonly LockOwner[];
   readonly waiting: number;
 }
@@ -42,11 +42,11 @@ export interface LocksAnswer {
   readonly more: boolean;
 }
 
-/** One holder at a time. */
+/** Exclusive distributed locks. */
 export interface LocksApi {
   /**
-   * @param ended Aborted with a RollcallError when the call ends before its answer. The place in the queue is given up,
-   * unless this member only sends the caller to another one.
+   * @param ended Aborted with a RollcallError when the call ends early. The caller loses its place in the queue, unless
+   * it is only being redirected to another member.
    */
   lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer>;
   unlock(request: UnlockRequest, caller: Caller): Promise<UnlockAnswer>;

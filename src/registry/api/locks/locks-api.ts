@@ -43,11 +43,11 @@ import { tableChange } from '../table-change.ts';
 import type { Caller } from '../types.ts';
 
 export const lockLimits = {
-  /** Of a cluster: held ones. */
+  /** Held locks per cluster. */
   locksMax: 100_000,
-  /** Of a cluster: those who wait for a lock. */
+  /** Waiters per cluster. */
   waitersMax: 10_000,
-  /** Of one lock, in a list. */
+  /** Waiters listed per lock. */
   waitersListedMax: 10,
 } as const;
 
@@ -56,28 +56,28 @@ export interface LocksApiOptions {
   readonly admission: Admission;
   readonly clock: Clock;
   readonly random: Random;
-  /** Default: its quotas are in no metrics. */
+  /** Default: quota usage is not exported as metrics. */
   readonly quotas?: Quotas | undefined;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
 }
 
-/** After a restore, those who had locks of the former cluster need so long to learn that they are lost. */
+/** After a restore, lock holders of the former cluster need this long to notice that their locks are lost. */
 export const restoredPauseMs = 60_000;
-/** How often a call that waits looks whether this member still hears from a leader. */
+/** How often a waiting call checks that this member still has leader contact. */
 const lookMs = 1_000;
-/** A member that has heard nothing for so many election timeouts sends its waiting callers to others. */
+/** After this many election timeouts without leader contact, waiters are redirected to other members. */
 const silentTimeouts = 3;
-/** With these, another member is to go on with the call: its place in the queue stays. */
+/** After these errors the call resumes on another member, so it keeps its place in the queue. */
 const goesOn: ReadonlySet<Reason> = new Set(['NOT_SERVING', 'MEMBER_FENCED', 'NO_LEADER']);
 
-/** What the log has said to a call: that it waits, from this revision on. */
+/** A queued lock request, and the revision at which it was queued. */
 interface Place extends LockRequest {
   readonly call: number;
   readonly revision: number;
 }
 
-/** Locks of a cluster: who gets one is decided by the log, in the order of the calls. */
+/** Cluster-wide locks, granted in log order. */
 export class ReplicatedLocksApi implements LocksApi {
   readonly #options: LocksApiOptions;
   readonly #waiters: LockWaiters;
@@ -93,7 +93,7 @@ export class ReplicatedLocksApi implements LocksApi {
     const { leaseId, name, namespace, reason, waitMs } = request;
     const endMs = clock.monotonicMs() + (waitMs ?? Infinity);
     await needFeature(replica, 'name', 'configuration');
-    await checkCaughtUp(replica, () => this.#checkRoom(caller));
+    await checkCaughtUp(replica, () => this.#checkCapacity(caller));
     await checkOwner(access, { replica, caller, method: 'Lock' }, leaseId);
     const call = 1 + random.below('lock-call', 2 ** 48);
     const { actor: identity, origin } = caller;
@@ -161,8 +161,8 @@ export class ReplicatedLocksApi implements LocksApi {
   }
 
   /**
-   * In a restored cluster a lock may look free, because the backup is older. Just after an idle time, the state knows
-   * no later time than before it: then the wait is counted here.
+   * Waits out the pause after a restore, when a lock may only look free because the backup is old. Replicated time does
+   * not advance while the cluster is idle, so the local clock also limits the wait.
    */
   async #untilGivenAgain({ name }: LockRequest, endMs: number, ended: AbortSignal): Promise<void> {
     const { clock, replica } = this.#options;
@@ -176,7 +176,7 @@ export class ReplicatedLocksApi implements LocksApi {
       const waitMs = Math.min(leftMs, lookMs, endMs - clock.monotonicMs());
       if (waitMs <= 0) {
         const why = 'its holder in the former cluster may not know yet that it is lost';
-        const message = `${name} is not given yet, since the cluster was restored a moment ago, and ${why}`;
+        const message = `${name} cannot be granted yet, since the cluster was restored a moment ago, and ${why}`;
         throw new RollcallError('LOCKED', `${message}; try again in a minute`, { field: 'name' });
       }
       await untilCalled<void>((listener) => {
@@ -186,7 +186,7 @@ export class ReplicatedLocksApi implements LocksApi {
     }
   }
 
-  /** Resolves with the token once the lease has the lock. */
+  /** Resolves with the fencing token once the lease holds the lock. */
   async #turn(place: Place, endMs: number, ended: AbortSignal): Promise<number> {
     const { clock, replica } = this.#options;
     const { call, leaseId } = place;
@@ -211,7 +211,7 @@ export class ReplicatedLocksApi implements LocksApi {
     }
   }
 
-  /** Nobody waits for the answer any more. Should this fail, the lock is free when the lease ends. */
+  /** Withdraws an abandoned request. If this fails, the lock is released when the lease ends. */
   async #giveUp(
     { call, leaseId, name, namespace }: LockName & { readonly leaseId: number; readonly call: number },
     { actor, origin }: Caller,
@@ -243,7 +243,7 @@ export class ReplicatedLocksApi implements LocksApi {
         body: tableChange(lockTableName, encodeLockCommand(command), 'name'),
         caller,
         reason: 'reason' in command ? command.reason : '',
-        // Members hand a command with an id on to the next leader.
+        // Commands with a request id are resubmitted to the next leader.
         requestId: command.call === 0 ? '' : `lock-${command.call}`,
         subject: { method, services: () => [target], target },
       });
@@ -252,7 +252,7 @@ export class ReplicatedLocksApi implements LocksApi {
     });
   }
 
-  #checkRoom(caller: Caller): void {
+  #checkCapacity(caller: Caller): void {
     const { held } = countLocks(this.#table);
     const { locksMax, waitersMax } = lockLimits;
     if (held >= locksMax) throw invalidField('name', `the cluster has ${locksMax} locks, the maximum; release some`);
@@ -269,7 +269,7 @@ export class ReplicatedLocksApi implements LocksApi {
   }
 }
 
-/** At most, with the bytes of its numbers. */
+/** An upper bound on the encoded size, including numeric fields. */
 function bytesOf({ identity, origin, reason }: LockOwner): number {
   return 64 + 3 * (identity.length + origin.length + reason.length);
 }

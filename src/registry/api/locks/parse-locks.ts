@@ -13,8 +13,7 @@ import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 
-// Requests about locks, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses lock requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseLock(bytes: Uint8Array): LockRequest {
   const { lease_id: leaseId, reason, wait_ms: waitMs, ...name } = decodeRequest(tables.LockRequest, bytes).values;

@@ -3,15 +3,15 @@ import type { ChangeEvent } from '../../../core/state-machine/types.ts';
 import { apiBounds } from '../../../base/limits/bounds.ts';
 import type { ListChangesAnswer, ListChangesRequest } from '../types.ts';
 
-/** A page ends with the next whole revision once it has so many bytes. */
+/** Once a page has this many bytes, it ends at the next revision boundary. */
 const fullPageBytes = apiBounds.pageBytesMax / 2;
 /** The rest of `pageBytesMax` is for the header. */
 const changesBytesMax = apiBounds.pageBytesMax - 4 * 1024;
-/** Of one change, the numbers and lengths. */
+/** Overhead per change: numbers and length prefixes. */
 const changeHeadBytesMax = 96;
 /**
- * Where a revision alone is larger than a page, `next_before_revision` is this times the number of its changes that
- * were given, plus the revision. Clients hand it back unseen, and no cluster ever has so many revisions.
+ * If one revision spans several pages, `next_before_revision` is the revision plus this unit times the number of its
+ * changes already returned. Clients treat it as opaque, and no cluster ever has this many revisions.
  */
 const placeUnit = 2 ** 43;
 
@@ -26,9 +26,9 @@ export function readChanges(
   let bytes = 0;
   let looked = 0;
   let revision = 0;
-  /** Changes of this revision that were looked at, on this page and those before. */
+  /** Changes of this revision that were examined, on this page and those before. */
   let place = 0;
-  /** The changes of whole revisions, and the last of these. */
+  /** The number of changes from complete revisions, and the last complete revision. */
   let whole = { count: 0, revision: 0 };
   for (const event of state.latestChanges(namespace, service, start.before)) {
     if (event.revision !== revision) {
@@ -52,14 +52,14 @@ export function readChanges(
   return { changes, nextBeforeRevision: 0 };
 }
 
-/** Only changes before this revision, without the last ones of the revision before it that were given already. */
+/** Decodes the cursor: read the revisions below `before`, and skip `place` changes of the newest one. */
 function startOf(beforeRevision: number): { readonly before: number; readonly place: number } {
   const revision = beforeRevision % placeUnit;
   if (beforeRevision < placeUnit || revision === 0) return { before: beforeRevision, place: 0 };
   return { before: revision + 1, place: (beforeRevision - revision) / placeUnit };
 }
 
-/** What a change takes in an answer, at most. */
+/** An upper bound on a change's size in a response. */
 function bytesOf(event: ChangeEvent): number {
   const { by, name } = event;
   const reason = event.kind === 'put' ? by?.reason : event.reason;

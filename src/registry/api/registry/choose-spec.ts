@@ -60,7 +60,7 @@ function textField(number: number, text: string): WireField {
   return { number, bytes: new WireWriter().string(number, text).finish() };
 }
 
-/** As protobuf libraries write a message: the same content then has the same bytes. */
+/** Sorts by field number, as protobuf libraries do, so that equal content has equal bytes. */
 function inOrder(fields: readonly WireField[]): Uint8Array {
   return messageOf(fields.toSorted((a, b) => a.number - b.number));
 }

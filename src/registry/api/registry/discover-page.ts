@@ -7,17 +7,17 @@ import { apiBounds } from '../../../base/limits/bounds.ts';
 import type { DiscoverRequest } from '../types.ts';
 
 /**
- * The views of a page. The rest of `pageBytesMax` is for the header, the token, and two to four bytes before each view,
- * which has at least 43 itself.
+ * The byte budget for views. The rest of `pageBytesMax` is for the header, the token, and two to four bytes of framing
+ * per view; a view has at least 43 bytes.
  */
 const pageViewBytesMax = apiBounds.pageBytesMax - apiBounds.pageBytesMax / 16;
 const pageViewsMax = 2 ** 31 - 1;
-/** Views fetched at once while a filter looks at them. */
+/** The batch size of a filtered scan. */
 const scanViewsMax = 256;
 
 export interface DiscoverPage {
   readonly views: readonly Uint8Array[];
-  /** Id of the last instance that was looked at. */
+  /** Id of the last instance that was examined. */
   readonly lastId: string;
   readonly more: boolean;
 }
@@ -44,10 +44,10 @@ export function readPage(state: Registry, request: DiscoverRequest, afterId: str
   }
 }
 
-/** What a filter lets through, until the page is full. */
+/** Collects matching views until the page is full. */
 class Scan {
   readonly found: Uint8Array[] = [];
-  /** The last view that was looked at. */
+  /** The last view that was examined. */
   last: Uint8Array | undefined;
   readonly #matcher: ViewMatcher;
   readonly #countMax: number;

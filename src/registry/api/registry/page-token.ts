@@ -9,7 +9,7 @@ export interface PageQuery {
   readonly namespace: string;
   /** The service asked for, or the prefix. */
   readonly name: string;
-  /** Names the filter, in few bytes; '' for none. */
+  /** A short hash of the filter; '' for none. */
   readonly filter: string;
 }
 
@@ -17,7 +17,7 @@ export interface PageQuery {
 export interface PageStart {
   /** Revision of the first page. */
   readonly firstRevision: number;
-  /** Last id, service or namespace that was looked at for the page before. */
+  /** Last id, service or namespace that was examined for the previous page. */
   readonly last: string;
 }
 
@@ -33,7 +33,7 @@ const kindNumbers = {
 } as const satisfies Record<PageQuery['kind'], number>;
 const writer = new WireWriter();
 
-/** As a client sees it: opaque, of base64url characters. */
+/** Encodes an opaque base64url token. */
 export function encodePageToken({ query, firstRevision, last }: PageToken): string {
   writer.reset();
   writer.varint(version).varint(kindNumbers[query.kind]);
@@ -49,7 +49,7 @@ export function encodePageToken({ query, firstRevision, last }: PageToken): stri
  */
 export function decodePageToken(text: string, query: PageQuery): PageStart {
   const token = decoded(text, query.kind);
-  // Base64 has several texts for some bytes; only ours is accepted.
+  // Base64 is ambiguous; only the canonical encoding is accepted.
   if (token === undefined || encodePageToken(token) !== text) throw refused('did not come from a member');
   const { namespace, name, filter } = token.query;
   if (namespace !== query.namespace || name !== query.name) throw refused('belongs to another query');

@@ -41,15 +41,15 @@ const kindsOfField = {
   awaits_pass: probedKinds,
 } as const satisfies Partial<Record<keyof CheckValues, readonly Kind[]>>;
 
-/** Checks the health checks of a spec whose endpoints are checked. Throws RollcallError INVALID_FIELD. */
+/** Validates the health checks of a spec with valid endpoints. Throws RollcallError INVALID_FIELD. */
 export function checkHealthChecks({ check, endpoints, more_checks: others }: SpecValues, path: string): void {
   if (check !== undefined) checkOne(check.values, endpoints, path, 'check');
-  // Whether an instance has a check at all is then quick to see.
+  // Requiring a first check makes it cheap to find out whether an instance has any.
   else if (others.length > 0) throw invalidField(joinPath(path, 'check'), 'is missing, but more_checks is set');
   for (const [i, { values }] of others.entries()) checkOne(values, endpoints, path, `more_checks[${i}]`);
 }
 
-/** @param path Of the spec, in which `name` is the check. */
+/** @param path The path of the spec; `name` is the check's field in it. */
 function checkOne(values: CheckValues, endpoints: SpecValues['endpoints'], path: string, name: string): void {
   const checkPath = joinPath(path, name);
   const at = (field: keyof CheckValues): string => joinPath(checkPath, field);
@@ -73,9 +73,9 @@ function checkOne(values: CheckValues, endpoints: SpecValues['endpoints'], path:
   checkRange(at('port'), values.port, 0, apiBounds.portMax);
   if (kind !== 'TTL') {
     const target = targetOf(endpoints, values);
-    // A check of the host asks any port.
+    // A host check works with any port.
     if (target.port === 0 && kind !== 'HOST') {
-      throw invalidField(at('port'), 'is 0, and the endpoint has no port; set the port that the check is to ask');
+      throw invalidField(at('port'), 'is 0, and the endpoint has no port; set the port to check');
     }
     checkTarget(target, path);
   }
@@ -95,7 +95,7 @@ function checkOne(values: CheckValues, endpoints: SpecValues['endpoints'], path:
 }
 
 interface Target {
-  /** The place of its endpoint. */
+  /** The index of its endpoint. */
   readonly place: number;
   readonly address: string;
   readonly port: number;
@@ -107,10 +107,7 @@ function targetOf(endpoints: SpecValues['endpoints'], { endpoint: name, port }: 
   return { place, address: endpoint.address, port: port || endpoint.port };
 }
 
-/**
- * Refuses what no member ever connects to. What else a member refuses depends on its configuration, or on what a host
- * name stands for.
- */
+/** Rejects addresses that no member ever probes. Other restrictions depend on configuration or on DNS. */
 function checkTarget({ address, place, port }: Target, path: string): void {
   const rules = { listening: [], allowsLoopback: true, networks: [] };
   const problem = targetProblem(address, port, rules);
@@ -119,7 +116,7 @@ function checkTarget({ address, place, port }: Target, path: string): void {
   throw invalidField(field, `is ${quoted(address)} (${problem}), which members do not check; leave out the check`);
 }
 
-/** What becomes part of a request: no value can end its line. */
+/** Validates the parts of the HTTP request, so that none can inject a line break. */
 function checkRequest({ body, headers, method, path }: CheckValues, at: (field: keyof CheckValues) => string): void {
   const { checkBodyBytesMax, checkHeadersBytesMax, checkMethodBytesMax } = apiBounds;
   checkPath(at('path'), path);
@@ -156,7 +153,7 @@ function checkHeader({ name, value }: CheckValues['headers'][number]['values'], 
   }
 }
 
-/** It becomes part of a request line. */
+/** The path becomes part of a request line. */
 function checkPath(field: string, path: string): void {
   checkBytesMax(field, path, apiBounds.checkPathBytesMax);
   if (path === '' || (path.startsWith('/') && isVisible(path))) return;

@@ -71,7 +71,7 @@ function checkedConditions(values: ExceptionMessage['values'], path: string): Om
   };
 }
 
-/** Refuses empty texts, which no instance has. */
+/** Rejects empty strings, which no instance has. */
 function checkTexts(path: string, texts: readonly string[], bytesMax: number): void {
   for (const [i, text] of texts.entries()) {
     checkPresent(`${path}[${i}]`, text);

@@ -28,8 +28,7 @@ import type {
   WatchCreateRequest,
 } from '../types.ts';
 
-// Requests that only read, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses read requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 /** One message of a watch stream. */
 export type WatchCommand =
@@ -63,7 +62,7 @@ export function parseListNamespaces(bytes: Uint8Array): ListNamespacesRequest {
   return checkedListing(decodeRequest(tables.ListNamespacesRequest, bytes).values);
 }
 
-/** What both lists of names ask; names of namespaces and of services have the same form. */
+/** The fields shared by ListServices and ListNamespaces, whose names have the same syntax. */
 function checkedListing(values: Decoded<typeof tables.ListNamespacesRequest>['values']): ListNamespacesRequest {
   checkServicePrefix('prefix', values.prefix);
   checkRange('page_size', values.page_size, 0, apiBounds.listPageSizeMax);
@@ -162,7 +161,7 @@ export function parseStatus(bytes: Uint8Array): void {
   decodeRequest(tables.StatusRequest, bytes);
 }
 
-/** By the number of the enum, which the decoder has checked. */
+/** Converts the enum value, which the decoder has validated. */
 export function consistencyOf(value: number): Consistency {
   return value === 0 ? 'linearizable' : 'stale';
 }

@@ -32,7 +32,7 @@ export interface SpecRules {
 }
 
 /**
- * Decodes an InstanceSpec strictly and checks the bounds of every field. The result has a copy of the bytes as the
+ * Decodes an InstanceSpec strictly and checks the limits of every field. The result has a copy of the bytes as the
  * client sent them, except for the order of the metadata.
  *
  * @param path Where the spec is in its request; the first part of the field names in errors.
@@ -42,7 +42,7 @@ export function checkSpec(bytes: Uint8Array, path = 'instance', rules: SpecRules
   return checkedSpec(decodeStrictly(tables.InstanceSpec, bytes, path), path, rules);
 }
 
-/** The same for a spec inside a request that was decoded already; `path` is also the field that may be missing. */
+/** Like `checkSpec`, for a spec that is already decoded. A missing spec is reported at `path`. */
 export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: SpecRules = {}): CheckedSpec {
   if (spec === undefined) throw invalidField(path, 'is required');
   const { values, bytes, unknownFields } = spec;

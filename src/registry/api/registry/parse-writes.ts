@@ -27,8 +27,7 @@ import type {
 } from '../types.ts';
 import { UniqueNames } from './unique-names.ts';
 
-// Requests that change something, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses write requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 /** @param address Where other machines reach the caller, for a spec without an address; undefined if unknown. */
 export function parseRegister(bytes: Uint8Array, address?: string): RegisterRequest {
@@ -55,7 +54,7 @@ function specsOf(
   return { spec: checkSpec(chosen), asked: withSortedMetadata(instance.bytes, instance.values.metadata) };
 }
 
-/** All or nothing: one wrong item refuses the whole batch. */
+/** All or nothing: one invalid item rejects the whole batch. */
 export function parseBatchRegister(bytes: Uint8Array): BatchRegisterRequest {
   const { values } = decodeRequest(tables.BatchRegisterRequest, bytes);
   checkNotEmpty('items', values.items.length, apiBounds.batchItemsMax);

@@ -69,7 +69,7 @@ export interface RegistryApiOptions {
   readonly sessions: SessionOpener;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
-  /** A caller has asked to renew this lease. Default: nobody is told. */
+  /** Called when a caller requests the renewal of a lease. */
   readonly onRenewal?: (caller: Caller, leaseId: number) => void;
   /** Default 1,000. The hub's limit for one stream must not be lower. */
   readonly watchesPerConnectionMax?: number;
@@ -203,7 +203,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   }
 
   async renewLease({ leaseId, clusterId }: RenewLeaseRequest, caller: Caller): Promise<number> {
-    // Its number may be that of another lease here.
+    // The same id may belong to a different lease in this cluster.
     if (this.isOfAnother(clusterId)) throw unknownLease(leaseId);
     await this.#checkOwner('RenewLease', leaseId, caller);
     const [result] = await this.renew([leaseId], caller);
@@ -289,7 +289,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     });
   }
 
-  /** With the number of services that the caller may see; none if there are none. */
+  /** The summary, counting only services that the caller may see; empty if there are none. */
   #seenOf({ namespace, services }: NamespaceSummary, caller: Caller): readonly NamespaceSummary[] {
     const access = this.#access;
     const pattern = `${namespace}/*`;
@@ -322,7 +322,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return new HubWatchSession({ ...parts, elsewhere: this.#elsewhere, sink, caller });
   }
 
-  /** Proposes one command; a refusal by apply becomes the error of that reason. */
+  /** Proposes one command; a rejection by apply becomes the error of that reason. */
   #write<Kind extends CommandResult['kind']>(
     kind: Kind,
     body: CommandBody,
@@ -348,7 +348,7 @@ function isOfKind<Kind extends CommandResult['kind']>(result: CommandResult, kin
   return result.kind === kind;
 }
 
-/** The lease that a command ends, or gives instances to. */
+/** The lease that a command ends, or attaches instances to. */
 function leaseOf(body: CommandBody): number | undefined {
   if (body.kind === 'revoke-lease') return body.leaseId;
   return 'lifetime' in body && body.lifetime.kind === 'lease' ? body.lifetime.leaseId : undefined;

@@ -21,25 +21,25 @@ export interface RemoteWatchParts {
 
 interface RemoteWatch {
   readonly request: WatchCreateRequest & RemoteRequest;
-  /** Counts its batches: those of different clusters have no revision in common. */
+  /** A batch counter, since different clusters have no common revision. */
   revision: number;
-  /** What its last batch was made from; undefined: there was none. */
+  /** The inputs of the last batch; undefined before the first. */
   sent: readonly unknown[] | undefined;
   stop: () => void;
   timer: Timer | undefined;
 }
 
 const partBytesMax = 1024 * 1024;
-/** Between two batches of a watch: at least so long, and a millisecond for each of so many bytes. */
+/** The pause between batches is `pauseMsMin`, plus 1 ms per `bytesPerPauseMs` bytes sent. */
 const pauseMsMin = 50;
 const bytesPerPauseMs = 1_000;
 const writer = new WireWriter();
 
-/** The watches of one stream that follow a service in other clusters. Each change brings all instances again. */
+/** One stream's watches on remote clusters. Every change resends all instances. */
 export class RemoteWatches {
   readonly #parts: RemoteWatchParts;
   readonly #watches = new Map<Uint64, RemoteWatch>();
-  /** Those with news that wait for the sink. */
+  /** Watches with changes that wait for the sink to drain. */
   readonly #held = new Set<RemoteWatch>();
 
   constructor(parts: RemoteWatchParts) {
@@ -80,7 +80,7 @@ export class RemoteWatches {
     for (const watchId of this.#watches.keys()) this.remove(watchId);
   }
 
-  /** @param quietMs So long nothing was sent. */
+  /** @param quietMs Time since the last message. */
   #look(watch: RemoteWatch, quietMs: number): void {
     const { clock, clusters, onEnded } = this.#parts;
     const { once, progressIntervalMs, watchId } = watch.request;
@@ -136,7 +136,7 @@ export class RemoteWatches {
   }
 }
 
-/** Throws if this member has no instances of that cluster to answer with. */
+/** Throws if this member has no instances of that cluster to return. */
 export function assertKnown({ cluster, instances, problem }: Elsewhere): void {
   if (instances !== undefined) return;
   throw new RollcallError('REMOTE_UNAVAILABLE', `cluster ${cluster}: ${problem}`, { retryAfterMs: 1_000 });

@@ -12,7 +12,7 @@ import { serviceTarget } from '../allowed-commands.ts';
 export interface ServiceCount extends ServiceName {
   readonly registered: number;
   readonly callable: number;
-  /** No instance is callable, but some are kept out by a failing check alone. */
+  /** No instance is callable, but some are excluded only by a failing check. */
   readonly degraded: boolean;
 }
 
@@ -31,17 +31,17 @@ export interface ServiceCountsOptions {
 }
 
 export interface ServiceCountBounds {
-  /** A service whose last instance has left is counted for so long. An alarm must not end before anybody sees it. */
+  /** How long a service without instances is still reported, so that its alert does not resolve unnoticed. */
   readonly goneMsMax: number;
-  /** Such services. */
+  /** The maximum number of such empty services. */
   readonly goneMax: number;
 }
 
 export const serviceCountBounds: ServiceCountBounds = { goneMsMax: 7 * 86_400_000, goneMax: 10_000 };
 
-/** Changes of so long are told together. */
+/** Changes within this window cause one notification. */
 const gatherMs = 200;
-/** Instances and services that are looked at in one turn of the event loop: about a millisecond. */
+/** Instances and services that are examined in one turn of the event loop: about a millisecond. */
 const stepsPerTurn = 500;
 /** Services or instances that are read at once. */
 const pageMax = 250;
@@ -49,25 +49,22 @@ const pageMax = 250;
 interface Counted {
   readonly count: ServiceCount;
   readonly modifyRevision: number;
-  /** Then the count changes by time alone. */
+  /** When the count changes through the passage of time alone. */
   readonly dueMs: number;
 }
 
-/** An instance that is to be removed if it goes on to fail counts for so long. Alarms are about the others. */
+/** A failing instance that will be removed automatically is counted only this long; alerts concern the others. */
 const failingMsMax = 3_600_000;
 
-/**
- * Counts the instances of all services, also of those whose last one has left. Looks only at services that have changed
- * since the last time.
- */
+/** Counts the instances of all services, including recently emptied ones. Only changed services are recounted. */
 export class ServiceCounts {
   readonly #options: ServiceCountsOptions;
-  readonly #bounds: ServiceCountBounds;
+  readonly #limits: ServiceCountBounds;
   /** By `namespace/service`, as last counted. */
   #present: ReadonlyMap<string, Counted> = new Map();
   /** Services without instances; the first is forgotten first. */
   readonly #gone = new Map<string, { readonly count: ServiceCount; readonly untilMs: number }>();
-  /** Equal revisions of another state may have other instances. */
+  /** A replaced state may have different instances at the same revision. */
   #isStateNew = true;
   #counting: Promise<ServicesCounted> | undefined;
   #countedTo = -1;
@@ -77,7 +74,7 @@ export class ServiceCounts {
 
   constructor(options: ServiceCountsOptions) {
     this.#options = options;
-    this.#bounds = options.bounds ?? serviceCountBounds;
+    this.#limits = options.bounds ?? serviceCountBounds;
     options.replica.onReplaced(() => {
       this.#isStateNew = true;
       this.#changed();
@@ -87,13 +84,13 @@ export class ServiceCounts {
     });
   }
 
-  /** Calls the listener shortly after changes, until the result is called. */
+  /** Calls the listener shortly after changes. Returns a function that unsubscribes. */
   follow(listener: () => void): () => void {
     this.#followers.add(listener);
     return () => this.#followers.delete(listener);
   }
 
-  /** Of the services that the caller may read. Rejects if it may read none, or this member does not serve. */
+  /** Counts for the services that the caller may read. Rejects if it may read none, or this member does not serve. */
   async of(caller: Identity): Promise<ServicesCounted> {
     const { access, clock, replica } = this.#options;
     replica.assertServing();
@@ -106,7 +103,7 @@ export class ServiceCounts {
     return { ...counted, services: await inTurns(seenBy(access, caller, counted.services), clock) };
   }
 
-  /** Readers who are woken together share one look at the state. */
+  /** Concurrent readers share one scan of the state. */
   async #counted(): Promise<ServicesCounted> {
     const { clock, replica } = this.#options;
     const { revision } = replica.state.position;
@@ -157,11 +154,11 @@ export class ServiceCounts {
   #addGone(state: Registry, count: ServiceCount): void {
     const nowMs = this.#options.clock.wallMs();
     const [last] = state.latestChanges(count.namespace, count.service, state.position.revision + 1);
-    const untilMs = (last?.by?.wallMs ?? nowMs) + this.#bounds.goneMsMax;
+    const untilMs = (last?.by?.wallMs ?? nowMs) + this.#limits.goneMsMax;
     if (untilMs <= nowMs) return;
     this.#gone.set(serviceTarget(count), { count, untilMs });
     const [first] = this.#gone.keys();
-    if (this.#gone.size > this.#bounds.goneMax && first !== undefined) this.#gone.delete(first);
+    if (this.#gone.size > this.#limits.goneMax && first !== undefined) this.#gone.delete(first);
   }
 
   #stillGone(): ServiceCount[] {
@@ -213,7 +210,7 @@ function* seenBy(
   return seen;
 }
 
-/** Does the work with pauses, in which the event loop goes on. */
+/** Runs the work in slices, yielding to the event loop between them. */
 async function inTurns<T>(work: Generator<void, T>, clock: Clock): Promise<T> {
   for (let steps = 1; ; steps++) {
     const step = work.next();

@@ -2,7 +2,7 @@ import { quoted } from '../../../base/limits/field-checks.ts';
 import { invalidField } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 
-/** The instances that one request names, each only once: the order of two changes would be unclear. */
+/** Rejects a request that names an instance twice, since the order of the two changes would be ambiguous. */
 export class UniqueNames {
   readonly #seen = new Set<string>();
 

@@ -18,7 +18,7 @@ export class WatchRooms {
     this.#watchesMax = watchesMax;
   }
 
-  /** Room of one connection, and so of each of its streams. */
+  /** The limit of one connection, and so of each of its streams. */
   get watchesMax(): number {
     return this.#watchesMax;
   }

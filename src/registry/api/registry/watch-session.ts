@@ -81,7 +81,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
       return;
     }
     const max = this.#rooms.watchesMax;
-    // The hub has room for twice as many ends: for refused watches, and for those open or being opened.
+    // The hub can queue twice as many end messages: for rejected watches, and for those open or being opened.
     if (this.#stream.endings >= max) {
       const message = `this stream has ${max} ended watches that you have not read; read them before you create more`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
@@ -141,12 +141,12 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
     if (this.#isRemote(request)) return this.#openRemote(request);
     // A revision of another cluster means nothing here, whether it is higher or lower.
     const isForeign = isOfAnother(this.#replica, request.clusterId);
-    // What the caller could not see for a while may be missing behind an older revision.
+    // A watch that resumes from before a permission was revoked may have missed changes.
     const isDated = request.resumeRevision < (this.#access?.withdrawnAt ?? 0);
     const replaces = request.resumeRevision > 0 && (isForeign || isDated);
     const resumeRevision = replaces ? 0 : request.resumeRevision;
     const linearizable = request.consistency === 'linearizable' && resumeRevision === 0;
-    // After an outage, a client would take the first member that is back for one that has lost its leader.
+    // Otherwise, after an outage, a client would think that the first member to return has lost its leader.
     const isUndated = request.consistency === 'linearizable' && this.#replica.ageMs() === unknownAgeMs;
     try {
       await this.#fresh(resumeRevision, linearizable || isUndated);
@@ -211,7 +211,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
   }
 }
 
-/** What a watch may show, as rules name it. */
+/** The target of a watch, as rules name it. */
 function scopeOf({ namespace, service, servicePrefix }: WatchCreateRequest): string {
   return service === '' ? `${namespace}/${servicePrefix}*` : `${namespace}/${service}`;
 }

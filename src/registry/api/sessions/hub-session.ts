@@ -32,13 +32,13 @@ export interface HubSessionOptions {
 
 type Write = Extract<SessionMessage, { kind: 'write' }> & { readonly bytes: number };
 
-/** What a command ends with that was tried until its time was up, and was not carried out. */
+/** The errors of a command that was retried until its timeout without reaching a leader. */
 const leaderless: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_PROPOSED', 'OUTCOME_UNKNOWN']);
 
 /**
- * One stream of a session. Writes are carried out one after the other, each after the one before it was applied: so one
- * stored result is enough to apply each of them once, over whatever streams they come. A write that could not be taken
- * is tried again for two election timeouts; after that the stream ends, and the client goes on over another member.
+ * One stream of a session. Each write starts only after the previous one was applied, so one stored result is enough to
+ * apply each exactly once, across streams. A write that is not accepted is retried for two election timeouts; then the
+ * stream ends, and the client continues on another member.
  */
 export class HubSession implements SessionCall {
   readonly #options: HubSessionOptions;
@@ -47,9 +47,9 @@ export class HubSession implements SessionCall {
   #attached = false;
   #writes: Write[] = [];
   #writing = false;
-  /** In the order asked; the first `#pingsUnderWay` of them are being renewed. */
+  /** In arrival order; the first `#pingsInFlight` of them are being renewed. */
   #pings: Uint64[] = [];
-  #pingsUnderWay = 0;
+  #pingsInFlight = 0;
   #inputEnded = false;
   #over = false;
   #backOff: { readonly timer: Timer; readonly wake: () => void } | undefined;
@@ -59,7 +59,7 @@ export class HubSession implements SessionCall {
     this.#options = options;
   }
 
-  /** Opens or attaches the session; what goes wrong with it ends the stream. Call it once. */
+  /** Opens or attaches the session; a failure ends the stream. Call it once. */
   begin(request: SessionOpenRequest): void {
     this.#guard(this.#open(request));
   }
@@ -128,7 +128,7 @@ export class HubSession implements SessionCall {
         this.#lost(change.lost);
         return;
       case 'ended':
-        // Its own end is answered by the write that asked for it.
+        // A requested close is reported by the write that requested it.
         if (change.end !== 'closed') this.#end(ended(this.#sessionId, change.end));
         return;
       default:
@@ -281,7 +281,7 @@ export class HubSession implements SessionCall {
         const failure = await this.#executeOnce(body, requestId);
         if (!(failure instanceof RollcallError)) return failure;
         const { field, retryAfterMs } = failure;
-        // If apply refused a field, only the client can decide on a retry.
+        // If apply rejected a field, only the client can decide on a retry.
         if (field !== undefined || retryAfterMs === undefined || clock.monotonicMs() + retryAfterMs >= giveUpMs) {
           if (leaderless.has(failure.reason)) slots.refuseWaiting();
           this.#end(failure);
@@ -333,8 +333,8 @@ export class HubSession implements SessionCall {
 
   /** One renewal at a time. Pings that arrive during it wait for the next one. */
   #renew(): void {
-    if (!this.#attached || this.#over || this.#pingsUnderWay > 0 || this.#pings.length === 0) return;
-    this.#pingsUnderWay = this.#pings.length;
+    if (!this.#attached || this.#over || this.#pingsInFlight > 0 || this.#pings.length === 0) return;
+    this.#pingsInFlight = this.#pings.length;
     this.#options.renewals.renew(this.#sessionId, (status) => this.#renewed(status));
   }
 
@@ -344,8 +344,8 @@ export class HubSession implements SessionCall {
       this.#end(ended(this.#sessionId, 'unknown'));
       return;
     }
-    const answered = this.#pings.splice(0, this.#pingsUnderWay);
-    this.#pingsUnderWay = 0;
+    const answered = this.#pings.splice(0, this.#pingsInFlight);
+    this.#pingsInFlight = 0;
     for (const pingId of answered) {
       this.#options.sink.send({ kind: 'pong', pingId, renewed: status === 'renewed' });
     }

@@ -20,9 +20,9 @@ export interface SessionHubOptions {
   readonly access?: Access | undefined;
   readonly clock: Clock;
   readonly random: Random;
-  /** A broken invariant in what runs by itself: the owner ends the process. */
+  /** A broken invariant in background work: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
-  /** Default: its quotas are in no metrics. */
+  /** Default: quota usage is not exported as metrics. */
   readonly quotas?: Quotas | undefined;
   /** Default 50,000. */
   readonly streamsMax?: number;
@@ -45,7 +45,7 @@ export class SessionHub {
     const { replica, clock, quotas = new Quotas(), streamsMax = apiBounds.sessionStreamsMax } = options;
     this.#streams = quotas.create('session_streams', streamsMax);
     this.#renewals = new SessionRenewals(replica, clock);
-    replica.onApplied(({ sessions }) => this.#tell(sessions));
+    replica.onApplied(({ sessions }) => this.#notify(sessions));
     replica.onReplaced(() => this.#compare());
   }
 
@@ -95,14 +95,14 @@ export class SessionHub {
     return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
   }
 
-  #tell(changes: readonly SessionChange[]): void {
-    if (!this.#mayTell()) return;
+  #notify(changes: readonly SessionChange[]): void {
+    if (!this.#mayNotify()) return;
     for (const change of changes) this.#attached.get(change.sessionId)?.changed(change);
   }
 
   /** The whole state was replaced, and the changes in between are unknown. */
   #compare(): void {
-    if (!this.#mayTell()) return;
+    if (!this.#mayNotify()) return;
     for (const session of this.#attached.values()) session.compare();
   }
 
@@ -110,7 +110,7 @@ export class SessionHub {
    * A fenced member continues to apply entries, but its view of sessions may be wrong. So it ends their streams, and
    * the clients continue on other members without a loss.
    */
-  #mayTell(): boolean {
+  #mayNotify(): boolean {
     try {
       this.#options.replica.assertServing();
       return true;

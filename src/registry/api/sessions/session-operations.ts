@@ -3,7 +3,7 @@ import type { SessionOperation, SessionOutcome } from '../../../core/state-machi
 import { printedName } from '../refusal.ts';
 import type { CheckedOperation, SessionResult } from '../types.ts';
 
-/** As they stand in the command. */
+/** Converts operations to their form in the command. */
 export function toOperations(operations: readonly CheckedOperation[]): SessionOperation[] {
   return operations.map((operation): SessionOperation => {
     switch (operation.kind) {
@@ -25,7 +25,7 @@ export function toOperations(operations: readonly CheckedOperation[]): SessionOp
   });
 }
 
-/** The outcomes with the texts that apply does not keep. */
+/** Adds the error messages, which apply does not store. */
 export function resultsOf(
   operations: readonly CheckedOperation[],
   outcomes: readonly SessionOutcome[],
@@ -39,7 +39,7 @@ export function resultsOf(
 
 function refusalText(operation: CheckedOperation, { incarnation }: SessionOutcome): string {
   const printed = printedName(operation.kind === 'deregister' ? operation.name : operation.spec.name);
-  if (incarnation > 0) return `${printed} is registered as incarnation ${incarnation}, which is not of this session`;
+  if (incarnation > 0) return `${printed} is registered as incarnation ${incarnation}, outside this session`;
   return operation.kind === 'register'
     ? `this session has lost ${printed}; only an explicit start can register it again`
     : `${printed} is not registered`;

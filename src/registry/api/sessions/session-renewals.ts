@@ -22,7 +22,7 @@ export class SessionRenewals {
     this.#clock = clock;
   }
 
-  /** `onAnswer` is called once, in a later turn. What is asked counts from the turn in which it was asked. */
+  /** `onAnswer` is called once, in a later turn. The renewal counts from the turn of this call. */
   renew(sessionId: number, onAnswer: (status: RenewalStatus) => void): void {
     const waiting = this.#asked.get(sessionId);
     if (waiting === undefined) this.#asked.set(sessionId, [onAnswer]);
@@ -52,7 +52,7 @@ export class SessionRenewals {
     });
   }
 
-  /** Undefined if no member could be asked. */
+  /** Undefined if no member could be reached. */
   async #results(sessionIds: readonly number[]): Promise<readonly RenewResult[] | undefined> {
     try {
       return await this.#replica.renew(sessionIds);

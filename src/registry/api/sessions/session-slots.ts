@@ -7,17 +7,14 @@ interface Waiter {
   readonly refuse: (error: RollcallError) => void;
 }
 
-/** How long a refused caller should wait. */
+/** How long a rejected caller should wait. */
 const noLeaderRetryAfterMs = 200;
 
-/**
- * The room for writes of sessions on one member: how many are with the leader at once, the others waiting in the order
- * in which they came, and how many bytes wait in all.
- */
+/** Limits a member's session writes: the number in flight, with a FIFO queue for the rest, and the bytes queued. */
 export class SessionSlots {
   readonly #inFlightMax: number;
   readonly #bytesMax: number;
-  /** By who waits, in the order of coming. */
+  /** By owner, in arrival order. */
   readonly #waiting = new Map<object, Waiter>();
   #inFlight = 0;
   #bytes = 0;
@@ -30,7 +27,7 @@ export class SessionSlots {
     this.#bytesMax = bytesMax;
   }
 
-  /** Bytes wait up to the bound. */
+  /** Whether the queued bytes have reached the limit. */
   get full(): boolean {
     return this.#bytes >= this.#bytesMax;
   }
@@ -44,14 +41,14 @@ export class SessionSlots {
     assert(this.#bytes >= 0, 'more bytes taken away than queued');
   }
 
-  /** Those that have not had their turn. */
+  /** The length of the queue. */
   get waiting(): number {
     return this.#waiting.size;
   }
 
   /**
-   * Resolves with true when it is the caller's turn; call `leave` after it. Resolves with false where `forget` of the
-   * same owner is called before, and rejects where `refuseWaiting` is. An owner waits once at a time.
+   * Resolves with true once the caller has a slot; call `leave` afterwards. Resolves with false after `forget` for the
+   * same owner, and rejects after `refuseWaiting`. An owner may wait for only one slot at a time.
    */
   async enter(owner: object = {}): Promise<boolean> {
     if (this.#inFlight < this.#inFlightMax) {
@@ -70,10 +67,7 @@ export class SessionSlots {
     waiter?.settle(false);
   }
 
-  /**
-   * A write found no leader until its time was over. Refuses all waiting ones: otherwise each would wait as long, one
-   * after the other.
-   */
+  /** Rejects all waiters after a write timed out without a leader; otherwise each would time out in turn. */
   refuseWaiting(): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();

@@ -3,13 +3,13 @@ import type { QuestionTopic } from '../../../core/replica/questions.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { PeerMessage } from '../../../base/encoding/peer-message.ts';
 
-/** What one member has answered; undefined: nothing. */
+/** One member's response; undefined if there was none. */
 export interface MemberAnswer<Answer> {
   readonly member: MemberId;
   readonly answer: Answer | undefined;
 }
 
-/** Asks all members at once, this one included. The answers are in the order of their ids. */
+/** Sends a request to all members concurrently, including this one. Responses are sorted by member id. */
 export function askAll<Question, Answer>(
   replica: Replica,
   topic: QuestionTopic,

@@ -21,20 +21,20 @@ const arrow = fields<MapArrow>({
   slowestUs: varint,
 });
 
-/** One member asks another for the arrows from and to a service; for all, with ''. */
+/** The peer request for the edges from and to a service; '' requests all edges. */
 const messages = {
   question: peerMessage('question for the map', text),
   answer: peerMessage('map', fields<Arrows>({ arrows: listOf(arrow, apiBounds.mapArrowsMax), truncated: flag })),
 };
 
-/** A member looks at its connections no more often, however many ask. */
+/** How long a member caches its own edges. */
 const keptMs = 1_000;
-/** Of one arrow, the numbers and lengths. */
+/** Overhead per edge: numbers and length prefixes. */
 const arrowHeadBytesMax = 72;
-/** The rest of a page is for the header, and the members that are silent. */
+/** The rest of a page is for the header, and the list of unresponsive members. */
 const arrowsBytesMax = apiBounds.pageBytesMax - 16 * 1024;
 
-/** Who calls whom, put together from what each member knows of its own clients. */
+/** The service call graph, merged from each member's view of its own clients. */
 export class CallMap {
   readonly #replica: Replica;
   #own: { readonly atMs: number; readonly arrows: readonly MapArrow[] } | undefined;
@@ -73,7 +73,7 @@ function keyOf({ caller, identity, target }: MapArrow): string {
   return `${caller || `~${identity}`} ${target}`;
 }
 
-/** One for each caller and service. */
+/** Merges the edges with the same caller and service. */
 function merged(arrows: Iterable<MapArrow>): MapArrow[] {
   const byKey = new Map<string, MapArrow>();
   for (const next of arrows) {
@@ -100,7 +100,7 @@ function sum(a: MapArrow, b: MapArrow): MapArrow {
   };
 }
 
-/** All of them, or those with most errors and calls if one answer cannot have all. */
+/** Truncates to one response, keeping the edges with the most errors and calls. */
 function fitting(arrows: readonly MapArrow[]): Arrows {
   const sorted = arrows.toSorted(
     (a, b) => b.errorsPerMinute - a.errorsPerMinute || b.callsPerMinute - a.callsPerMinute,

@@ -8,7 +8,7 @@ import type { ServiceSet } from './service-sets.ts';
 
 export interface CallShare {
   readonly instance: Candidate;
-  /** 0: it gets calls. 1: it is in another zone, and waits. 2: only called if there is no other. */
+  /** 0: it gets calls. 1: it is in another zone, on standby. 2: only called if there is no other. */
   readonly rank: 0 | 1 | 2;
   /** Relative to the others of its rank. Those of rank 0 add up to 1. */
   readonly share: number;
@@ -73,7 +73,7 @@ function placeOf({ address, port }: Candidate): string {
 
 /** A batch has one incarnation; its ids then decide, so that all members agree. */
 function isNewer(one: Candidate, other: Candidate): boolean {
-  // Revisions of two clusters say nothing about each other, and the own one comes first.
+  // Revisions of different clusters are not comparable; the local instance comes first and wins.
   if (one.cluster !== other.cluster) return false;
   return one.incarnation === other.incarnation ? one.id > other.id : one.incarnation > other.incarnation;
 }

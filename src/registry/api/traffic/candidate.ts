@@ -11,7 +11,7 @@ import {
 } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ResolvedEndpoint } from './traffic-types.ts';
 
-/** An instance of the state, decoded as far as it takes to choose and to call it. */
+/** An instance, with only the fields needed to choose and call it. */
 export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port' | 'version'> {
   readonly incarnation: number;
 }
@@ -22,16 +22,15 @@ export interface WantedEndpoint {
   readonly protocol: string;
   /** Protocols, the best first. An instance with none of them is called at its first endpoint. Default: none. */
   readonly prefer?: readonly string[];
-  /** Also instances without a port, for callers that only read addresses. Default: false. */
+  /** Includes instances without a port, for callers that only read addresses. Default: false. */
   readonly maybePortless?: boolean;
 }
 
-/** Of InstanceSpec: a client of Consul has registered it. */
+/** The InstanceSpec field that is set for registrations through the Consul API. */
 const consulField = 13;
 const metadataField = 8;
-/** How an entry of the metadata begins if it marks a copy. */
+/** The encoded prefix of the metadata entry that marks a synced copy. */
 const copyMark = Buffer.from([0x0a, syncKey.length, ...Buffer.from(syncKey)]);
-/** Of an instance that reports none. */
 const defaultWeight = 100;
 
 /** @returns Undefined if the instance has no such endpoint. */

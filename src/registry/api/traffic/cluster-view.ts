@@ -38,10 +38,10 @@ export interface ClusterViewOptions {
   readonly access?: Access | undefined;
 }
 
-/** Another cluster that an answer stands on. */
+/** A remote cluster that contributes to a result. */
 export type Elsewhere = RemoteService & { readonly cluster: string };
 
-/** The last answer to a question with a fallback, and what it was made from. */
+/** The cached result of a query with a fallback, and its inputs. */
 interface Mixed {
   readonly recovery: Recovery;
   inputs: readonly unknown[];
@@ -49,25 +49,25 @@ interface Mixed {
 }
 
 const none: ServiceSet = { set: callableSet([]), all: [], registered: 0, callable: 0, revision: 0 };
-/** While calls come back, their shares change so often. */
+/** How often shares are updated while traffic returns from a fallback. */
 const stepMs = 1_000;
 const retryMs = 5_000;
 
-/** `ServiceView` with the other clusters: what can be called in one of them, or here and by a fallback. */
+/** Extends `ServiceView` with queries of remote clusters and with fallbacks. */
 export class ClusterView {
   readonly #options: ClusterViewOptions;
   readonly #remoteSets = new WeakMap<RemoteInstances, Map<string, ServiceSet>>();
-  /** The one that was not used for the longest time first. */
+  /** Least recently used first. */
   readonly #mixed = new Map<string, Mixed>();
   /** Called when fallbacks or the other clusters have changed. */
-  readonly #onOrders = new Set<() => void>();
+  readonly #onPolicyChange = new Set<() => void>();
 
   constructor(options: ClusterViewOptions) {
     this.#options = options;
     const { replica } = options;
     let known = 0;
     const changed = (): void => {
-      for (const listener of Array.from(this.#onOrders)) listener();
+      for (const listener of Array.from(this.#onPolicyChange)) listener();
     };
     replica.onReplaced(changed);
     replica.onApplied(() => {
@@ -94,7 +94,7 @@ export class ClusterView {
     return policyOf(table, 'remote', { namespace: '', service: cluster }) !== undefined;
   }
 
-  /** As `read`. Throws RollcallError if the caller may not read the service here: others see only this member. */
+  /** Like `read`, but checks the caller's permission locally, since remote clusters see only this member. */
   of(question: PlacedQuestion, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
@@ -103,7 +103,7 @@ export class ClusterView {
     return this.read({ ...question, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
   }
 
-  /** Instances elsewhere have ids and zones that begin with their cluster. Those behind a gateway are left out. */
+  /** Ids and zones of remote instances are prefixed with their cluster. Instances behind a gateway are omitted. */
   read(question: PlacedQuestion): ServiceSet {
     const { cluster = '' } = question;
     if (!this.isOwn(cluster)) return this.#setOf(this.elsewhere(cluster, question), question);
@@ -119,7 +119,7 @@ export class ClusterView {
     throw invalidField('cluster', `is ${cluster}, which this cluster does not know; see \`rollcall remote list\``);
   }
 
-  /** The other clusters of a question, in their order. A fallback passes over those that it cannot follow. */
+  /** The remote clusters of a query, in order. A fallback skips those that it cannot watch. */
   sources(question: PlacedService): Elsewhere[] {
     const { cluster = '' } = question;
     if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, question)];
@@ -131,14 +131,14 @@ export class ClusterView {
     return cluster === '' ? (this.fallbackOf(question)?.clusters ?? []) : [cluster];
   }
 
-  /** A member that has just started may lack instances, and would send everybody abroad. */
+  /** A member that has just started may lack instances, and would send all traffic to remote clusters. */
   fallbackOf(name: ServiceName): FallbackPolicy | undefined {
     const { replica } = this.#options;
     const fallback = fallbackOf(replica.state.table(policyTableName), name);
     return fallback !== undefined && replica.ageMs() !== unknownAgeMs ? fallback : undefined;
   }
 
-  /** Whether there is nothing to call only because another cluster has not answered yet. */
+  /** Whether there is nothing to call only because another cluster has not responded yet. */
   isPending(question: PlacedQuestion): boolean {
     return this.sources(question).some(({ isPending }) => isPending) && this.read(question).set.instances.length === 0;
   }
@@ -155,7 +155,10 @@ export class ClusterView {
     }
   }
 
-  /** Calls the reader at least once if the answer may have changed. Returns how to end that: then follow it again. */
+  /**
+   * Calls the reader at least once if the result may have changed; then unsubscribe and follow again. Returns the
+   * function that unsubscribes.
+   */
   follow(question: PlacedQuestion, reader: () => void): () => void {
     const { clock, view } = this.#options;
     const stopOthers = this.followElsewhere(question, reader);
@@ -170,19 +173,19 @@ export class ClusterView {
     };
   }
 
-  /** The same for `sources` alone. */
+  /** Like `follow`, but only for changes of `sources`. */
   followElsewhere(question: PlacedService, reader: () => void): () => void {
     const { clock, remotes, replica } = this.#options;
     const listener = (): void => reader();
     const named = this.#namedFor(question);
     const stops = named.flatMap((cluster) => unlessRefused(() => remotes.listen(cluster, question, listener)));
-    // Nothing says when a member first hears a leader, or when it has capacity for a rejected service.
+    // No event signals the first leader contact, or new capacity for a rejected service.
     const isStarting = replica.ageMs() === unknownAgeMs;
     const mustPoll = isStarting || stops.length < named.length;
     const timer = mustPoll ? clock.setTimer(isStarting ? stepMs : retryMs, listener, { unref: true }) : undefined;
-    this.#onOrders.add(listener);
+    this.#onPolicyChange.add(listener);
     return () => {
-      this.#onOrders.delete(listener);
+      this.#onPolicyChange.delete(listener);
       timer?.cancel();
       for (const stop of stops) stop();
     };
@@ -203,7 +206,7 @@ export class ClusterView {
     const set = callableSet(all);
     const counts = { registered: all.length, callable: countCallable(set), revision: instances.revision };
     const made = { ...(gateway === '' ? { set, all } : none), ...counts };
-    // Callers choose the questions.
+    // Callers control the queries, so the cache must be limited.
     if (sets.size >= apiBounds.remoteSetsMax) sets.clear();
     this.#remoteSets.set(instances, sets.set(key, made));
     return made;

@@ -24,7 +24,7 @@ import type { Caller } from '../types.ts';
 export interface DrainChange {
   /** Whether the drain is there now, or was there before it was removed. */
   readonly existed: boolean;
-  /** Of the last instance that was marked. */
+  /** The revision at which the last instance was marked. */
   readonly revision: number;
 }
 
@@ -78,7 +78,7 @@ function checkRoom(state: Registry, { namespace, selector, service }: DrainReque
     return !isSame || drain.namespace !== namespace || drain.service !== service;
   });
   if (others.length < apiBounds.drainsMax) return;
-  const problem = `would be one more than the ${apiBounds.drainsMax} drains that a cluster can have`;
+  const problem = `would exceed the limit of ${apiBounds.drainsMax} drains per cluster`;
   throw invalidField('selector', `${problem}; end some first`);
 }
 

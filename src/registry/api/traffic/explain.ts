@@ -12,7 +12,7 @@ import { nameOf } from '../../../core/watch/view-reader.ts';
 import { askAll } from './ask-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
 
-/** Answers what other members ask about leases and checks that only this one knows. */
+/** Serves peer requests for the lease ages and check results that only this member has. */
 export function answerForExplanations(replica: Replica, checks: ChecksReport): void {
   replica.onQuestion('explain', async (_from, bytes) => {
     const question = explainQuestion.decode(bytes);
@@ -25,9 +25,9 @@ export function answerForExplanations(replica: Replica, checks: ChecksReport): v
 }
 
 /**
- * What all members know of these instances.
+ * Collects all members' data about these instances.
  *
- * @param replaced Those that another one stands for.
+ * @param replaced Ids of instances that another registration supersedes.
  */
 export async function explainInstances(
   replica: Replica,
@@ -50,7 +50,7 @@ export async function explainInstances(
   });
 }
 
-/** None unless this member leads. */
+/** Empty unless this member is the leader. */
 function leasesOf(replica: Replica, { ids, namespace, service }: ExplainQuestion): ExplainedLease[] {
   const { state } = replica;
   return ids.flatMap((id) => {

@@ -21,14 +21,14 @@ export function fallbackReport(
       cluster,
       percent: Math.ceil(100 * share - 1e-6),
       callable: source === undefined ? 0 : clusters.read({ ...question, cluster }).callable,
-      problem: source?.problem ?? 'it is no remote, or this member follows too many services there',
+      problem: source?.problem ?? 'it is not a remote, or this member follows too many services there',
       hasGateway: (source?.gateway ?? '') !== '',
     };
   });
   return { namespace, service, atLeast: fallback.atLeast, callable, places };
 }
 
-/** Of the services that are followed in these clusters, those whose calls leave this one. */
+/** The watched remote services whose calls currently leave this cluster. */
 export function activeFallbacks(clusters: ClusterView, remotes: readonly RemoteReport[]): FallbackReport[] {
   const followed = new Map(remotes.flatMap(({ services }) => services.map((name) => [serviceTarget(name), name])));
   return [...followed.values()].flatMap((name) => fallbackReport(clusters, name) ?? []).filter(isActive);

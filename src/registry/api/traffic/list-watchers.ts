@@ -6,9 +6,9 @@ import { apiBounds } from '../../../base/limits/bounds.ts';
 import { askAll } from './ask-all.ts';
 import type { ListWatchersAnswer, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 
-/** The rest of `pageBytesMax` is for the header, and the members that are silent. */
+/** The rest of `pageBytesMax` is for the header, and the list of unresponsive members. */
 const watchersBytesMax = apiBounds.pageBytesMax - 16 * 1024;
-/** Of one watcher, the numbers and lengths. */
+/** Overhead per watcher: numbers and length prefixes. */
 const watcherHeadBytesMax = 32;
 
 const question = peerMessage(
@@ -18,7 +18,7 @@ const question = peerMessage(
 const progress = { identity: text, origin: text, acknowledgedRevision: varint };
 const unsaid: Shape<boolean> = { write: () => undefined, read: () => false };
 
-/** One member asks another how far the watches of a service have come there. Older members know no routes. */
+/** Peer requests for the progress of a service's watchers. Older members do not support routes. */
 const messages = {
   watchers: messagesWith(unsaid),
   'route-watchers': messagesWith(flag),
@@ -32,7 +32,7 @@ function messagesWith(obeysRoutes: Shape<boolean>): {
   return { question, answer: peerMessage('watchers', listOf(watcher, apiBounds.watchersPerMemberMax)) };
 }
 
-/** Answers what other members ask about the watchers of this one. */
+/** Serves peer requests for this member's watchers. */
 export function answerForWatchers(replica: Replica, sources: readonly WatcherSource[]): void {
   for (const topic of ['watchers', 'route-watchers'] as const) {
     replica.onQuestion(topic, async (_from, bytes) => {
@@ -61,7 +61,7 @@ export async function listWatchers(
   };
 }
 
-/** All of them, or those that lag most if one answer cannot have all. */
+/** Truncates to one response, keeping the watchers that lag most. */
 export function fittingPage(watchers: ListWatchersAnswer['watchers']): ListWatchersAnswer['watchers'] {
   const sorted = watchers.toSorted((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
   let bytes = 0;

@@ -11,7 +11,7 @@ import type { Caller } from '../types.ts';
 export interface LocalCallersOptions {
   readonly state: () => Registry;
   readonly clock: Clock;
-  /** Default: its quotas are in no metrics. */
+  /** Default: quota usage is not exported as metrics. */
   readonly quotas?: Quotas | undefined;
   /** Undefined: everybody may do everything. */
   readonly access: Access | undefined;
@@ -26,15 +26,15 @@ interface Report extends ReportCallsRequest {
 
 /** A lease with more instances is that of a tool, which registers for others. */
 const ownInstancesMax = 8;
-/** A report counts for so long after the next one was due. */
+/** A report stays valid for this long after the next one was due. */
 const lateMs = 5_000;
 const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0 };
 
-/** Knows which programs on the connections of this member follow which services. Nothing of it is in the log. */
+/** Tracks which of this member's clients watch which services. This state is not replicated. */
 export class LocalCallers {
   readonly #options: LocalCallersOptions;
   readonly #sources: (() => Iterable<Follower>)[] = [];
-  /** The last of each connection, the oldest first. */
+  /** The last report of each connection, oldest first. */
   readonly #reports = new Map<string, Report>();
   readonly #digests: SharedQuota;
   readonly #renewers = new Map<string, LeaseHolder & { readonly atMs: number }>();
@@ -56,7 +56,7 @@ export class LocalCallers {
   }
 
   /**
-   * Returns when the program is to report again, ms.
+   * Returns the delay until the next report, in ms.
    *
    * @throws RollcallError OVERLOADED
    */
@@ -81,7 +81,7 @@ export class LocalCallers {
     return nextMs;
   }
 
-  /** One for each connection and service. */
+  /** One edge for each connection and service. */
   *arrows(): Generator<MapArrow, void, undefined> {
     const nowMs = this.#options.clock.monotonicMs();
     const names = this.#registrants(nowMs);
@@ -135,7 +135,7 @@ export class LocalCallers {
     return names;
   }
 
-  /** Only who may register a service can speak for it. */
+  /** A claimed service name is trusted only if the caller may register that service. */
   #believed(identity: string, name: string): string {
     return name !== '' && this.#may(identity, 'register', name) ? name : '';
   }

@@ -29,7 +29,7 @@ export interface MapArrow {
   /** `namespace/service`. */
   readonly target: string;
   readonly programs: number;
-  /** Those of them that count their calls. */
+  /** The number of those programs that report their calls. */
   readonly reporting: number;
   readonly callsPerMinute: number;
   readonly errorsPerMinute: number;
@@ -40,7 +40,7 @@ export interface MapArrow {
 export interface GetMapAnswer {
   readonly header: Header;
   readonly arrows: readonly MapArrow[];
-  /** Arrows with few calls are left out. */
+  /** Edges with few calls are left out. */
   readonly truncated: boolean;
   readonly silentMembers: readonly string[];
 }

@@ -5,8 +5,7 @@ import type { GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 
-// Requests about the map, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses service map requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseGetMap(bytes: Uint8Array): GetMapRequest {
   const { namespace, service } = decodeRequest(tables.GetMapRequest, bytes).values;
@@ -25,7 +24,7 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
   const digests = values.digests.map(({ values: digest }, i) => {
     const { calls, errors, slowest_us: slowestUs, total_us: totalUs } = digest;
     const target = nameOf(`digests[${i}].`, digest);
-    if (targets.has(target)) throw invalidField(`digests[${i}].service`, 'is there twice; add up its calls');
+    if (targets.has(target)) throw invalidField(`digests[${i}].service`, 'appears twice; add up its calls');
     targets.add(target);
     checkRange(`digests[${i}].errors`, errors, 0, calls);
     return { target, calls, errors, totalUs, slowestUs };

@@ -25,8 +25,7 @@ import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';
 
-// Requests about policies, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses policy requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 type Given = Decoded<typeof tables.SetPolicyRequest>['values'];
 
@@ -62,7 +61,7 @@ function checkedCa(ca: string): string {
     const dates = certificates.flatMap(({ validFrom, validTo }) => [Date.parse(validFrom), Date.parse(validTo)]);
     if (ca === '' || (certificates.length > 0 && !dates.includes(Number.NaN))) return certificates.join('');
   } catch {
-    // The error below says what is wanted.
+    // Fall through to the error below.
   }
   throw invalidField(
     'ca',
@@ -83,7 +82,7 @@ function policyIn({ fallback, route, tls }: Given): Policy {
   const kinds = { route, tls, fallback };
   checkOneOf('policy', kinds);
   for (const [kind, given] of Object.entries(kinds)) {
-    // Without these fields, the policy would do something else than was ordered.
+    // Ignoring unknown fields would change the meaning of the policy.
     if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
   }
   if (fallback !== undefined) return fallbackOf(fallback);
@@ -119,7 +118,7 @@ function routeOf(route: Given['route']): RoutePolicy {
 
 function tlsOf({ values: { certificate, names, trust } }: NonNullable<Given['tls']>): TlsPolicy {
   if (trust === '' && (certificate !== '' || names.length > 0)) {
-    throw invalidField('tls.trust', 'is required: name the secret with the authority of the service');
+    throw invalidField('tls.trust', 'is required: name the secret with the CA certificate of the service');
   }
   if (trust !== '') checkTlsName('tls.trust', trust);
   if (certificate !== '') checkTlsName('tls.certificate', certificate);

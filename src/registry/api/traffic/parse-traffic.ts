@@ -29,8 +29,7 @@ import type {
   UndrainRequest,
 } from './traffic-types.ts';
 
-// Requests about callable instances, from the bytes of the call. Each function throws RollcallError INVALID_FIELD or
-// MALFORMED_MESSAGE and nothing else, whatever the bytes are.
+// Parses traffic requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseResolve(bytes: Uint8Array): ResolveRequest {
   const values = decodeRequest(tables.ResolveRequest, bytes).values;

@@ -83,13 +83,13 @@ function checkRoom(state: Registry, request: SetPolicyRequest): void {
   if (unknown !== undefined) {
     throw invalidField(
       'fallback.clusters',
-      `has ${unknown}, which is no remote; add it first: \`rollcall remote add\``,
+      `has ${unknown}, which is not a remote; add it first: \`rollcall remote add\``,
     );
   }
   if (kind === 'remote' && table.count(kind) >= apiBounds.remotesMax && !isRemote(request.service)) {
-    throw invalidField('name', `would be one more than the ${apiBounds.remotesMax} remotes that a cluster can have`);
+    throw invalidField('name', `would exceed the limit of ${apiBounds.remotesMax} remotes per cluster`);
   }
   if (table.size.followed < apiBounds.policiesMax || policyOf(table, kind, request) !== undefined) return;
-  const problem = `would be one more than the ${apiBounds.policiesMax} policies that a cluster can have`;
+  const problem = `would exceed the limit of ${apiBounds.policiesMax} policies per cluster`;
   throw invalidField(kind, `${problem}; remove some first`);
 }

@@ -6,44 +6,44 @@ export interface RemoteRequest extends ServiceName {
   readonly quotaKey?: string | undefined;
 }
 
-/** The instances of a service in another cluster. Another object after each change. */
+/** The instances of a service in another cluster. A new object after each change. */
 export interface RemoteInstances {
   /** Encoded InstanceViews that this member has checked. */
   readonly views: readonly Uint8Array[];
-  /** Of that cluster. */
+  /** The remote cluster's revision. */
   readonly revision: number;
 }
 
-/** What this member knows of a service in another cluster. */
+/** This member's view of a remote service. */
 export interface RemoteService {
-  /** Undefined: none have come yet, or that cluster refuses them. */
+  /** Undefined: none have arrived yet, or the remote cluster denies access. */
   readonly instances: RemoteInstances | undefined;
-  /** The first answer is on its way. */
+  /** The first response has not arrived yet. */
   readonly isPending: boolean;
   /** That cluster has not confirmed them for some seconds. */
   readonly isStale: boolean;
   readonly ageMs: number;
-  /** For people; '': there is none. */
+  /** A human-readable error; '': none. */
   readonly problem: string;
   /** `host:port`; '': its instances are called directly. */
   readonly gateway: string;
 }
 
-/** How this member gets on with another cluster. */
+/** The status of this member's connection to a remote cluster. */
 export interface RemoteReport {
   readonly name: string;
   readonly servers: readonly string[];
   readonly gateway: string;
-  /** Of that cluster; '': it has never answered. */
+  /** The remote cluster's id; '': it has never responded. */
   readonly clusterId: string;
-  /** For people; '': there is none. */
+  /** A human-readable error; '': none. */
   readonly problem: string;
-  /** Who this member is there. */
+  /** This member's identity in the remote cluster. */
   readonly identity: string;
-  /** When its token and the last of the authorities expire, Unix ms; 0: never. */
+  /** When its token and the last CA certificate expire, Unix ms; 0: never. */
   readonly tokenExpiresMs: number;
   readonly caExpiresMs: number;
-  /** Those that this member follows there. */
+  /** The services that this member watches there. */
   readonly services: readonly ServiceName[];
 }
 
@@ -51,7 +51,7 @@ export interface RemoteReport {
 export interface RemoteSource {
   /** Undefined: no cluster has this name. Throws RollcallError OVERLOADED if too many services are followed. */
   read(cluster: string, name: RemoteRequest): RemoteService | undefined;
-  /** Calls the listener after each change of what `read` returns, but not for its age. Returns how to end that. */
+  /** Calls the listener when the result of `read` changes, except for its age. Returns an unsubscribe function. */
   listen(cluster: string, name: RemoteRequest, listener: () => void): () => void;
   reports(): readonly RemoteReport[];
 }

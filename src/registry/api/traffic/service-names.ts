@@ -6,13 +6,13 @@ import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { apiBounds } from '../../../base/limits/bounds.ts';
 import type { PlacedQuestion } from './cluster-view.ts';
 
-/** What a name of DNS or xDS asks for. Its form alone decides that, so no registration can take over another's name. */
+/** A parsed DNS or xDS name. Parsing depends only on syntax, so no registration can hijack another's name. */
 export interface NamedService extends ServiceName {
   /** '': any. */
   readonly tag: string;
   /** The name of the endpoint; '': any. */
   readonly endpoint: string;
-  /** '': this one. */
+  /** '': the local cluster. */
   readonly cluster: string;
 }
 

@@ -8,14 +8,14 @@ import type { ResolveRequest } from './traffic-types.ts';
 /** Which instances of a service callers want. */
 export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'> & WantedEndpoint;
 
-/** Those instances, ready to choose from. */
+/** The instances that match a SetQuery, ready to choose from. */
 export interface ServiceSet {
   readonly set: CallableSet<Candidate>;
-  /** Also those that cannot be called. */
+  /** Includes instances that are not callable. */
   readonly all: readonly Candidate[];
   readonly registered: number;
   readonly callable: number;
-  /** Of the last change of the service. Equal on all members, and never lower than before. */
+  /** The revision of the service's last change. It is equal on all members, and never decreases. */
   readonly revision: number;
 }
 
@@ -32,22 +32,22 @@ const none = callableSet<Candidate>([]);
  * everything else. After a change, only the changed instances are decoded again.
  */
 export class ServiceSets {
-  /** The one that was not used for the longest time first. */
+  /** Least recently used first. */
   readonly #known = new Map<string, KnownSet>();
   #instances = 0;
 
-  /** Instances that are kept. */
+  /** The number of cached instances. */
   get instances(): number {
     return this.#instances;
   }
 
-  /** The state was replaced: revisions say nothing about what is known. */
+  /** Call this when the state is replaced, since revisions then cannot validate the cache. */
   clear(): void {
     this.#known.clear();
     this.#instances = 0;
   }
 
-  /** As of the present state. Use it before the next change. */
+  /** The set for the current state, valid until the next change. */
   of(state: Registry, query: SetQuery): ServiceSet {
     const { namespace, service } = query;
     const key = keyOf(query);
@@ -87,7 +87,7 @@ export function keyOf(query: SetQuery): string {
   return `${namespace}/${service} ${endpoint} ${protocol} ${prefer?.join() ?? ''} ${maybePortless} ${matcher.key}`;
 }
 
-/** When a service without instances has lost its last one. If that is forgotten, it was not after the history began. */
+/** The revision at which an empty service lost its last instance, or the history floor if that was compacted. */
 function leftAt(state: Registry, namespace: string, service: string): number {
   const [last] = state.latestChanges(namespace, service, state.position.revision + 1);
   return last?.revision ?? state.historyFloor;
@@ -106,7 +106,7 @@ function read(state: Registry, query: SetQuery): Candidates {
   return byId;
 }
 
-/** Undefined: reading all of them anew is less work, or the history does not reach back. */
+/** Updates the set incrementally. Undefined: a full read is cheaper, or the history is too short. */
 function updated(state: Registry, query: SetQuery, known: KnownSet | undefined): Candidates | undefined {
   if (known === undefined || known.readTo < state.historyFloor) return undefined;
   const { byId, readTo } = known;

@@ -17,7 +17,7 @@ export interface ServiceViewOptions {
   readonly access?: Access | undefined;
 }
 
-/** A question with everybody who waits for another answer to it. */
+/** A query and its subscribers. */
 interface Followed {
   readonly question: ServiceQuestion;
   readonly readers: Set<() => void>;
@@ -25,13 +25,13 @@ interface Followed {
 }
 
 /**
- * What can be called, and when that changes: the same for every front end. Readers with the same question share its
- * answer, and a change wakes them only if the answer differs.
+ * The callable instances and their changes, shared by all front ends. Readers with the same query share its result, and
+ * are notified only if that result changes.
  */
 export class ServiceView {
   readonly #options: ServiceViewOptions;
   readonly #sets = new ServiceSets();
-  /** By namespace, service and question. */
+  /** By namespace, service and query. */
   readonly #followed = new Map<string, Map<string, Map<string, Followed>>>();
 
   constructor(options: ServiceViewOptions) {
@@ -43,7 +43,7 @@ export class ServiceView {
     });
   }
 
-  /** As of the applied state. Use it before the next change. Throws RollcallError if the caller may not read it. */
+  /** Reads the applied state; valid until the next change. Throws RollcallError if the caller lacks permission. */
   of(question: ServiceQuestion, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
@@ -51,24 +51,24 @@ export class ServiceView {
     return this.read(question);
   }
 
-  /** The same for a caller whose right was checked. */
+  /** Like `of`, without the permission check. */
   read(question: SetQuery): ServiceSet {
     return this.#sets.of(this.#options.replica.state, question);
   }
 
   /**
-   * The next answer after the one of `revision`. It may be equal if the service has changed before the call. Rejects as
+   * The next result after the one of `revision`. It may be equal if the service has changed before the call. Rejects as
    * `of` throws, and with the signal's reason.
    */
   async next(question: ServiceQuestion, revision: number, caller: Identity, signal: AbortSignal): Promise<ServiceSet> {
     const present = this.of(question, caller);
     if (present.revision > revision) return present;
     await untilCalled<void>((listener) => this.#follow(question, present, listener), signal);
-    // The caller may have waited for hours, and lost the right meanwhile.
+    // The caller may have waited for hours, and lost the permission meanwhile.
     return this.of(question, caller);
   }
 
-  /** Calls the reader after each change of the answer, whatever its rights are. Returns how to end that. */
+  /** Calls the reader when the result changes, without a permission check. Returns an unsubscribe function. */
   follow(question: ServiceQuestion, reader: () => void): () => void {
     return this.#follow(question, this.read(question), reader);
   }
@@ -88,7 +88,7 @@ export class ServiceView {
     };
   }
 
-  /** Each registration passes here. */
+  /** Hot path: runs for every registration. */
   #applied({ events }: AppliedTurn): void {
     if (this.#followed.size === 0) return;
     const changed = new Map<Map<string, Followed>, number>();
@@ -99,12 +99,12 @@ export class ServiceView {
     for (const [questions, revision] of changed) this.#look(questions, revision);
   }
 
-  /** @param revision Of the last change of the service. Default: unknown. */
+  /** @param revision The service's last change. Default: unknown. */
   #look(questions: ReadonlyMap<string, Followed>, revision: number = Infinity): void {
     for (const followed of questions.values()) {
       const { answer: before, question, readers } = followed;
       if (question.everything === true) {
-        // Every change concerns these readers, so apply need not evaluate their questions, which may be thousands.
+        // Every change concerns these readers, so apply need not evaluate their queries, which may be thousands.
         if (revision <= before.revision) continue;
       } else {
         followed.answer = this.read(question);
@@ -115,7 +115,7 @@ export class ServiceView {
   }
 }
 
-/** The state of another member may have other instances at an equal revision, so revisions do not tell. */
+/** Compares contents, because a state from another member may differ at the same revision. */
 function offersSame(before: ServiceSet, { set }: ServiceSet): boolean {
   const { degraded, instances } = before.set;
   if (degraded !== set.degraded || instances.length !== set.instances.length) return false;

@@ -56,7 +56,7 @@ export interface TrafficApiOptions {
   readonly clusters: ClusterView;
   readonly admission: Admission;
   readonly random: Random;
-  /** What this member checks. */
+  /** This member's check results. */
   readonly checks: ChecksReport;
   readonly reports: HealthReports;
   readonly callers: LocalCallers;
@@ -65,7 +65,7 @@ export interface TrafficApiOptions {
   readonly access?: Access | undefined;
 }
 
-/** Views of one answer to Explain. The rest of `pageBytesMax` is for what the members and operators say of them. */
+/** The byte budget for views in an Explain response. The rest of `pageBytesMax` is for reports and drains. */
 const explainedBytesMax = apiBounds.pageBytesMax / 2;
 const linearizable: Freshness = { consistency: 'linearizable', minRevision: 0 };
 const stale: Freshness = { consistency: 'stale', minRevision: 0 };
@@ -98,7 +98,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
       this.#read('Resolve', request, request, caller, () =>
         clusters.isPending(question) ? undefined : this.#resolved(request),
       );
-    // It waits outside the admission: a slow cluster elsewhere must not keep others from reading here.
+    // Wait outside admission control, so that a slow remote cluster cannot block local reads.
     const again = (): Promise<ResolveAnswer> => clusters.known(question).then(() => this.resolve(request, caller));
     return attempt().then((answer) => answer ?? again());
   }
@@ -216,7 +216,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
   getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer> {
     const { access, replica } = this.#options;
     return this.#read('GetMap', request, stale, caller, async () => {
-      // Older members do not know the question.
+      // Older members do not support this request.
       await needFeature(replica, 'service', 'policies', 'asks for the map');
       const name = request.service === '' ? '' : serviceTarget(request);
       const found = await this.#map.read(name, (target) => access?.sees(caller, target) ?? true);

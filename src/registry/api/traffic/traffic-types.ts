@@ -11,12 +11,12 @@ import type { Caller, Header } from '../types.ts';
 export interface ResolveRequest extends ServiceName, Freshness {
   /** Name of the endpoint; '': any. */
   readonly endpoint: string;
-  /** Of the endpoint; '': any. */
+  /** The endpoint's protocol; '': any. */
   readonly protocol: string;
-  /** The caller's own; '' if unknown. */
+  /** The caller's zone; '' if unknown. */
   readonly zone: string;
   readonly countMax: number;
-  /** Who wants the same instances each time; '': another order each time. */
+  /** Seed for a stable choice of instances; '': a random order each time. */
   readonly caller: string;
   readonly matcher: ViewMatcher;
   /** As in PlacedQuestion. */
@@ -25,7 +25,7 @@ export interface ResolveRequest extends ServiceName, Freshness {
 
 /** An instance with the endpoint at which to call it. */
 export interface ResolvedEndpoint {
-  /** Of the instance. */
+  /** The instance id. */
   readonly id: string;
   readonly address: string;
   readonly port: number;
@@ -34,21 +34,21 @@ export interface ResolvedEndpoint {
   readonly weight: number;
   readonly zone: string;
   readonly version: string;
-  /** Absent: this one. */
+  /** Absent: the local cluster. */
   readonly cluster?: string;
 }
 
 export interface ResolveAnswer {
   readonly header: Header;
   readonly endpoints: readonly ResolvedEndpoint[];
-  /** It has instances that only a failing check keeps out. */
+  /** The result includes instances with failing checks. */
   readonly degraded: boolean;
   readonly known: boolean;
   /** Instances that match the request. */
   readonly registered: number;
-  /** Those of them that are callable. */
+  /** Matching instances that are callable. */
   readonly callable: number;
-  /** If the request names a cluster. */
+  /** Set if the request names a cluster. */
   readonly place?: { readonly cluster: string; readonly gateway: string; readonly isStale: boolean };
 }
 
@@ -105,9 +105,9 @@ export interface DrainRequest extends ServiceName {
 }
 
 export interface DrainAnswer {
-  /** Of the last change: whoever has acknowledged it does not call the instances any more. */
+  /** Has the revision of the last change: a watcher that acknowledged it no longer calls the instances. */
   readonly header: Header;
-  /** That are covered now. */
+  /** The number of instances that the drain covers now. */
   readonly instances: number;
 }
 
@@ -151,7 +151,7 @@ export interface Watcher {
   readonly obeysRoutes: boolean;
 }
 
-/** A front end whose clients keep the instances of services. */
+/** A front end whose clients cache the instances of services. */
 export interface WatcherSource {
   progressOf(namespace: string, service: string): Iterable<Watcher>;
 }
@@ -159,7 +159,7 @@ export interface WatcherSource {
 export interface ListWatchersAnswer {
   readonly header: Header;
   readonly watchers: readonly (Watcher & { readonly member: string })[];
-  /** Members that did not answer. */
+  /** Members that did not respond. */
   readonly silentMembers: readonly string[];
 }
 
@@ -174,7 +174,7 @@ export interface TrafficApi {
   setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
   listRemotes(request: void, caller: Caller): Promise<ListRemotesAnswer>;
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
-  /** Resolves with the time after which the program is to report again. */
+  /** Resolves with the delay until the next report. */
   reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
   getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer>;
   /** Resolves with the time within which the next report must come. */
