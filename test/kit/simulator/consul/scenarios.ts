@@ -14,6 +14,7 @@ export interface Client {
   readonly draw: Draw;
   /** Sends a request to a random member. Resolves with undefined after an error. */
   readonly call: (request: ConsulRequest) => Promise<ConsulResponse | undefined>;
+  readonly sleep: (ms: number) => Promise<void>;
   readonly uniqueValue: () => number;
   /** The sessions of the folder, oldest first, including those that have ended. All clients share them. */
   readonly sessions: string[];
@@ -90,6 +91,20 @@ async function lock({ call, draw, sessions, uniqueValue }: Client): Promise<void
   if (draw.chance(0.4)) await call({ kind: 'write', step: { verb: 'unlock', key, session, value: uniqueValue() } });
   if (draw.chance(0.4)) await call({ kind: 'destroy-session', session });
   await call(draw.chance(0.3) ? { kind: 'get-session', session } : listRequest);
+}
+
+/** A holder monitors its lock, as `consul lock` does, and loses it. In a folder of its own, queries wait for seconds. */
+export async function monitorLock({ call, draw, sleep, uniqueValue }: Client): Promise<void> {
+  const session = (await call({ kind: 'create-session', behavior: 'release', ttlMs: 0 }))?.session;
+  if (session === undefined) return;
+  await call({ kind: 'write', step: { verb: 'lock', key: 'a', session, value: uniqueValue() } });
+  const index = (await call({ kind: 'get', key: 'a', mode: 'consistent' }))?.index;
+  if (index === undefined) return;
+  const queries = modes.map((mode) =>
+    call({ kind: 'get', key: 'a', mode, blocking: { index, waitMs: draw.pick([10_000, 30_000]) } }),
+  );
+  const loss = sleep(draw.within(2_000, 8_000)).then(() => call({ kind: 'destroy-session', session }));
+  await Promise.all([...queries, loss]);
 }
 
 /** Few ports and statuses, so that a lagging member often finds nothing to change. */

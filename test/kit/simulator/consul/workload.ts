@@ -2,7 +2,7 @@ import { Draw } from '../clients/draw.ts';
 import type { World } from '../world/world-clock.ts';
 import { decodeResponse, encodeRequest } from './http-codec.ts';
 import type { MemoryHttp } from './memory-http.ts';
-import { folderScenarios, healthRequest, listRequest, serviceScenarios } from './scenarios.ts';
+import { folderScenarios, healthRequest, listRequest, monitorLock, serviceScenarios } from './scenarios.ts';
 import type { ConsulCall, ConsulRequest, ConsulResponse } from './types.ts';
 
 export interface ConsulWorkloadOptions {
@@ -19,8 +19,11 @@ export interface ConsulWorkloadOptions {
   readonly onError: (error: unknown) => void;
 }
 
+/** A `lock` is a folder that only one action uses. */
+const scenarios = { folder: folderScenarios, service: serviceScenarios, lock: [monitorLock] };
+
 interface Target {
-  readonly kind: 'folder' | 'service';
+  readonly kind: keyof typeof scenarios;
   readonly name: string;
   readonly sessions: string[];
   unknownWrites: number;
@@ -66,7 +69,7 @@ export class ConsulWorkload {
 
   async #readAll(draw: Draw): Promise<void> {
     for (const target of this.#targets) {
-      const response = await this.#call('probe', target, target.kind === 'folder' ? listRequest : healthRequest, draw);
+      const response = await this.#call('probe', target, target.kind === 'service' ? healthRequest : listRequest, draw);
       if (response === undefined) throw new Error(`${target.name} cannot be read after all faults have ended`);
     }
   }
@@ -78,10 +81,11 @@ export class ConsulWorkload {
 
   #act(draw: Draw): Promise<void> {
     const host = draw.pick(this.#options.hosts);
-    const target = this.#currentTarget(draw.chance(0.7) ? 'folder' : 'service');
-    return draw.pick(target.kind === 'folder' ? folderScenarios : serviceScenarios)({
+    const target = this.#currentTarget(draw.weighted({ folder: 66, service: 29, lock: 5 }) ?? 'folder');
+    return draw.pick(scenarios[target.kind])({
       draw,
       call: (request) => this.#call(host, target, request, draw),
+      sleep: (ms) => new Promise((resolve) => void this.#options.world.setTimer(ms, resolve)),
       uniqueValue: () => ++this.#lastValue,
       sessions: target.sessions,
     });
@@ -89,7 +93,7 @@ export class ConsulWorkload {
 
   #currentTarget(kind: Target['kind']): Target {
     const last = this.#targets.findLast((target) => target.kind === kind);
-    if (last !== undefined && last.unknownWrites < unknownWritesMax) return last;
+    if (kind !== 'lock' && last !== undefined && last.unknownWrites < unknownWritesMax) return last;
     const target = { kind, name: `${kind}-${this.#targets.length}`, sessions: [], unknownWrites: 0 };
     this.#targets.push(target);
     return target;
