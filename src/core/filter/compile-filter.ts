@@ -9,15 +9,14 @@ import { parseVersionRange } from './version-range.ts';
 /** Matches every instance. */
 export const matchAll: ViewMatcher = { key: '', matches: () => true };
 
-/** By the numbers of rollcall.v1.InstanceStatus. */
+/** Enum values of rollcall.v1.InstanceStatus. */
 const statusNumbers = { STARTING: 1, UP: 2, DRAINING: 3, DOWN: 4 } as const satisfies Record<InstanceStatus, number>;
 const statusCount = Object.keys(statusNumbers).length;
 
 /**
- * Makes a filter ready. The lists may be in any order and hold repeats; a filter that asks for nothing is `matchAll`.
+ * Compiles a filter. Its lists may be unsorted and contain duplicates. An empty filter compiles to `matchAll`.
  *
- * @param filter Within its bounds, with a version range that `parseVersionRange` takes: anything else is a broken
- *   invariant.
+ * @param filter Must be within its limits and have a valid version range; anything else violates an invariant.
  */
 export function compileFilter(filter: InstanceFilter): ViewMatcher {
   const tags = sorted(filter.tags);
@@ -25,7 +24,7 @@ export function compileFilter(filter: InstanceFilter): ViewMatcher {
   const zones = sorted(filter.zones);
   const regions = sorted(filter.regions);
   const named = sorted(filter.statuses);
-  // All of them is as good as none: every instance has one.
+  // Listing every status excludes nothing.
   const statuses = named.length === statusCount ? [] : named;
   const range = rangeOf(filter.versionRange);
   const ids = sorted(filter.ids);
@@ -37,7 +36,7 @@ export function compileFilter(filter: InstanceFilter): ViewMatcher {
   const newerParts = [ids, addresses, ports, protocols];
   const asksNewer = newerParts.some((part) => part.length > 0);
   const asks = callable || range !== undefined || asksNewer || parts.some((part) => part.length > 0);
-  // Members of the version before know a filter by the first parts alone, in the tokens of pages.
+  // The key appears in page tokens, and members of the previous version compute it from the older parts only.
   const newest = callable ? [...newerParts, callable] : newerParts;
   const key = JSON.stringify([...parts, range?.canonical ?? '', ...(asksNewer || callable ? newest : [])]);
   const matcher = !asks
@@ -73,21 +72,21 @@ function matcherExcept(matcher: ViewMatcher, exceptions: readonly ViewMatcher[])
 function rangeOf(text: string): VersionRange | undefined {
   if (text === '') return undefined;
   const outcome = parseVersionRange(text);
-  assert(outcome.kind === 'range', 'a filter with a version range that is none');
+  assert(outcome.kind === 'range', 'filter has an invalid version range');
   return outcome.range;
 }
 
 interface Condition {
   readonly key: string;
-  /** Undefined: whatever the value. */
+  /** Undefined matches any value. */
   readonly values: readonly string[] | undefined;
 }
 
-/** In an order that depends on what they mean alone. */
+/** Removes duplicates and sorts the conditions into a canonical order. */
 function withoutRepeats(conditions: readonly MetadataCondition[]): readonly Condition[] {
   const byText = new Map<string, Condition>();
   for (const condition of conditions) {
-    // To equal one value is to be in a list of one.
+    // `equals` is `in` with a single value.
     const values = condition.operator === 'exists' ? undefined : sorted(condition.values);
     const plain = { key: condition.key, values };
     byText.set(JSON.stringify(writtenOf(plain)), plain);
@@ -99,7 +98,7 @@ function writtenOf({ key, values }: Condition): readonly (string | readonly stri
   return values === undefined ? [key] : [key, values];
 }
 
-/** The keys, and by the place of each the conditions on it. */
+/** Returns the metadata keys and, for each key index, its conditions. */
 function keysOf(metadata: readonly Condition[]): Pick<CompiledFilter, 'keys' | 'conditionsOfKey'> {
   const keys = new Needles(sorted(metadata.map(({ key }) => key)));
   const conditionsOfKey: number[][] = Array.from({ length: keys.size }, () => []);

@@ -5,15 +5,15 @@ import { parseVersion } from './version.ts';
 import type { VersionRange } from './version-range.ts';
 import { isInRange } from './version-range.ts';
 
-/** A filter with its texts as bytes. Alternatives of which there are none, or undefined, ask for nothing. */
+/** A filter with its strings encoded as bytes. An empty or undefined set of alternatives matches everything. */
 export interface CompiledFilter {
   readonly key: string;
   /** At most 31: each is a bit. */
   readonly tags: Needles;
-  /** The conditions on metadata, at most 31: which values are meant, undefined for all. */
+  /** Accepted values for each of up to 31 metadata conditions. Undefined accepts any value. */
   readonly metadata: readonly (Needles | undefined)[];
   readonly keys: Needles;
-  /** By the place of a key: which conditions are on it. */
+  /** Maps a key index to the indexes of its conditions. */
   readonly conditionsOfKey: readonly (readonly number[])[];
   readonly range: VersionRange | undefined;
   readonly zones: Needles;
@@ -21,7 +21,7 @@ export interface CompiledFilter {
   /** Numbers of rollcall.v1.InstanceStatus. */
   readonly statuses: readonly number[];
   readonly ids: Needles;
-  /** One endpoint has one of each of these three. */
+  /** A single endpoint must match `addresses`, `ports` and `protocols`. */
   readonly addresses: Needles;
   readonly ports: readonly number[];
   readonly protocols: Needles;
@@ -46,12 +46,12 @@ const localityZone = 2;
 const pairKey = 1;
 const pairValue = 2;
 const statusUp = 2;
-/** Distinct versions whose verdict is remembered; most services run a few. */
+/** Size of the version cache. Most services run only a few versions. */
 const versionsKeptMax = 64;
 
 /**
- * Judges one view in one pass over its spec, without a string or a copy but for the version. Views were decoded
- * strictly when they came in: no singular field and no key of the metadata is there twice.
+ * Matches a view in one pass over its spec, allocating a string only for the version. Views are validated on
+ * registration, so no singular field or metadata key appears twice.
  */
 export class FilterMatcher implements ViewMatcher {
   readonly key: string;
@@ -60,7 +60,7 @@ export class FilterMatcher implements ViewMatcher {
   readonly #allConditions: number;
   readonly #asksLocality: boolean;
   readonly #asksEndpoint: boolean;
-  /** Verdicts by version: reading one costs more than all the rest. */
+  /** Cached results by version. Parsing a version costs more than the rest of the match. */
   readonly #versions = new Map<string, boolean>();
 
   constructor(filter: CompiledFilter) {
@@ -81,7 +81,7 @@ export class FilterMatcher implements ViewMatcher {
         if (!isMeant || !this.#filter.callable) return isMeant;
         continue;
       }
-      // It is there only if something speaks against a call.
+      // Only instances that should not be called have a condition.
       if (outer.field === viewCondition) return false;
       outer.skip();
     }
@@ -188,7 +188,7 @@ export class FilterMatcher implements ViewMatcher {
     return place === -1 ? 0 : 1 << place;
   }
 
-  /** Key and value of one pair, in whatever order they are; one that is empty may be left out. */
+  /** Returns the conditions that a metadata entry meets. Its fields may be in any order, or omitted if empty. */
   #conditionBits(pair: WireReader, view: Uint8Array): number {
     let [keyStart, keyEnd, valueStart, valueEnd] = [0, 0, 0, 0];
     while (pair.next()) {
@@ -209,14 +209,14 @@ export class FilterMatcher implements ViewMatcher {
 const none: readonly number[] = [];
 
 /**
- * Passes over a field and returns where its bytes begin; they end at the reader's offset. Of a field of another wire
- * type the answer means nothing.
+ * Skips a length-delimited field and returns where its content starts; it ends at the reader's offset. The result is
+ * meaningless for other wire types.
  */
 function skipToBytes(reader: WireReader): number {
   const before = reader.offset;
   reader.skip();
   const length = reader.offset - before;
-  // The length in front takes one byte more for each 7 bits.
+  // The length prefix takes one byte per 7 bits.
   if (length <= 128) return before + 1;
   if (length <= 16_385) return before + 2;
   return before + 3;

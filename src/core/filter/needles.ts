@@ -1,11 +1,11 @@
 import { must } from '../../base/assert.ts';
 
 /**
- * A set of texts to be looked for in encoded messages, as the bytes that they are there. A search compares with few of
- * them, whatever they are: what a filter costs is bounded by the bytes that it judges.
+ * A set of UTF-8 strings to look up in encoded messages. Binary search keeps the cost of any filter proportional to the
+ * bytes that it examines.
  */
 export class Needles {
-  /** Shorter ones first, equally long ones by their bytes. */
+  /** Sorted by length, then by bytes. */
   readonly #sorted: readonly Uint8Array[];
 
   /** @param texts Distinct. */
@@ -18,7 +18,7 @@ export class Needles {
     return this.#sorted.length;
   }
 
-  /** Which of them the bytes of `view` in [start, end) are, -1 for none. Places do not depend on the order given. */
+  /** Returns the index of the string at [start, end) of `view`, or -1. Indexes do not depend on input order. */
   placeOf(view: Uint8Array, start: number, end: number): number {
     let low = 0;
     let high = this.#sorted.length;
@@ -32,7 +32,7 @@ export class Needles {
     return -1;
   }
 
-  /** The place of one of the texts given. */
+  /** Returns the index of a string that is in the set. */
   placeOfText(text: string): number {
     const bytes = new TextEncoder().encode(text);
     const place = this.placeOf(bytes, 0, bytes.length);

@@ -12,26 +12,26 @@ interface Comparator {
   readonly version: Version;
 }
 
-/** Which versions are meant: those that all comparators of one alternative take; one without any takes releases. */
+/** A version must satisfy all comparators of one alternative. An empty alternative matches every release. */
 export interface VersionRange {
   readonly alternatives: readonly (readonly Comparator[])[];
-  /** The same text for ranges that come to the same comparators, whatever they were written like. */
+  /** Normalized form: equal for ranges that expand to the same comparators. */
   readonly canonical: string;
 }
 
 export type RangeOutcome =
   | { readonly kind: 'range'; readonly range: VersionRange }
-  /** What is wrong, to follow the name of the field. */
+  /** An error message, to be appended to the field name. */
   | { readonly kind: 'problem'; readonly problem: string };
 
-/** One part of an alternative: an operator, or none, and a version that may end early or have an x. */
+/** One term of an alternative: an optional operator and a partial version. */
 const term = /^(>=|<=|>|<|=|\^|~)? *([^ ]+)(?: +|$)/;
 const hyphen = / +- +/;
 
 /**
- * A range of versions as npm writes them: `>=1.4.0 <2.0.0`, `1.2 - 1.4`, `^1.2`, `~1.2.3`, `1.x`, `*`, alternatives
- * between `||`, each version also with a `v` in front. A prerelease is meant only where a comparator of its alternative
- * names a prerelease of the same three numbers.
+ * Parses an npm-style range: `>=1.4.0 <2.0.0`, `1.2 - 1.4`, `^1.2`, `~1.2.3`, `1.x`, `*`, with `||` between
+ * alternatives and an optional `v` prefix. A prerelease matches only if a comparator of the alternative names a
+ * prerelease with the same major, minor and patch.
  */
 export function parseVersionRange(text: string): RangeOutcome {
   const alternatives: Comparator[][] = [];
@@ -46,7 +46,6 @@ export function parseVersionRange(text: string): RangeOutcome {
   return { kind: 'range', range: { alternatives, canonical: canonicalOf(alternatives) } };
 }
 
-/** Whether `version` is in `range`. */
 export function isInRange(version: Version, range: VersionRange): boolean {
   return range.alternatives.some((comparators) => {
     if (!comparators.every((comparator) => holds(comparator, version))) return false;
@@ -81,9 +80,9 @@ function namesPrerelease({ version: named }: Comparator, version: Version): bool
   );
 }
 
-/** The comparators, or what is wrong. */
+/** Returns the comparators or an error message. */
 function parseAlternative(text: string): Comparator[] | string {
-  if (text === '') return 'has nothing where a version is expected; write * for any';
+  if (text === '') return 'is missing a version; write * for any';
   if (hyphen.test(text)) return parseHyphen(text);
   const comparators: Comparator[] = [];
   for (let rest = text; rest !== ''; ) {
@@ -99,14 +98,14 @@ function parseAlternative(text: string): Comparator[] | string {
 
 function parseHyphen(text: string): Comparator[] | string {
   const ends = text.split(hyphen);
-  if (ends.length !== 2) return `has ${JSON.stringify(text)}, between two versions stands one hyphen`;
+  if (ends.length !== 2) return `has ${JSON.stringify(text)}, but a range allows only one hyphen`;
   const [from, to] = [parsePartial(ends[0] ?? ''), parsePartial(ends[1] ?? '')];
   if (typeof from === 'string') return from;
   if (typeof to === 'string') return to;
   return [...comparatorsOf('>=', from), ...comparatorsOf('<=', to)];
 }
 
-/** What an operator before a version comes to. Numbers that are left open are 0 below, and the next one above. */
+/** Expands a term. Wildcards become 0 in a lower bound, and round up in an upper bound. */
 function comparatorsOf(operator: Operator, partial: PartialVersion): Comparator[] {
   const { major, minor, patch, prerelease } = partial;
   if (major === undefined) return operator === '<' || operator === '>' ? [nothing] : [];
@@ -140,13 +139,13 @@ interface Numbers {
   readonly patch: number;
 }
 
-/** The first version behind all that the open numbers may stand for. */
+/** The lowest version above everything that the wildcards match. */
 function nextOpen(partial: PartialVersion, major: number): Numbers {
   const { minor } = partial;
   return minor === undefined ? { major: major + 1, minor: 0, patch: 0 } : { major, minor: minor + 1, patch: 0 };
 }
 
-/** The first version where the leftmost number that is not 0 is another: what `^` holds to be incompatible. */
+/** The first version that `^` treats as incompatible: the leftmost non-zero number is incremented. */
 function nextOfCaret({ minor, patch }: PartialVersion, major: number): Numbers {
   if (major > 0 || minor === undefined) return { major: major + 1, minor: 0, patch: 0 };
   if (minor > 0 || patch === undefined) return { major, minor: minor + 1, patch: 0 };

@@ -3,7 +3,7 @@ export interface Version {
   readonly major: number;
   readonly minor: number;
   readonly patch: number;
-  /** The identifiers behind the hyphen; none: a release. */
+  /** The identifiers after the hyphen. Empty for a release. */
   readonly prerelease: readonly string[];
 }
 
@@ -12,9 +12,9 @@ const identifierCharacters = /^[0-9A-Za-z-]+$/;
 const digits = /^[0-9]+$/;
 
 /**
- * A version as semver.org writes it, or as npm takes it: with a `v` in front and space around.
+ * Parses a semantic version. Like npm, it allows a `v` prefix and surrounding whitespace.
  *
- * @returns undefined for what is none: also where a number is no safe integer.
+ * @returns undefined if the text is invalid, or a number is not a safe integer.
  */
 export function parseVersion(text: string): Version | undefined {
   const plain = text.trim().replace(/^v/, '');
@@ -31,7 +31,7 @@ export function parseVersion(text: string): Version | undefined {
   return prerelease === undefined ? undefined : { major, minor, patch, prerelease };
 }
 
-/** Identifiers between dots; undefined where one is empty, has another character, or is a number with leading zeros. */
+/** Splits at dots. Undefined if an identifier is empty, has an invalid character, or is a zero-padded number. */
 export function parsePrerelease(text: string): readonly string[] | undefined {
   const identifiers = text.split('.');
   const valid = identifiers.every(
@@ -40,12 +40,12 @@ export function parsePrerelease(text: string): readonly string[] | undefined {
   return valid ? identifiers : undefined;
 }
 
-/** What may stand behind a plus: identifiers, where leading zeros matter to nobody. */
+/** Validates build metadata, which may have leading zeros. */
 export function isBuild(text: string): boolean {
   return text.split('.').every((identifier) => identifierCharacters.test(identifier));
 }
 
-/** Below, equal or above 0 as `a` is older than, of the same precedence as, or newer than `b`. */
+/** Compares by semver precedence. Negative if `a` is older than `b`. */
 export function compareVersions(a: Version, b: Version): number {
   if (a.major !== b.major) return a.major < b.major ? -1 : 1;
   if (a.minor !== b.minor) return a.minor < b.minor ? -1 : 1;
@@ -64,7 +64,7 @@ function comparePrereleases(a: readonly string[], b: readonly string[]): number 
   return a.length - b.length;
 }
 
-/** Numbers by value and before all others, which go by code unit. */
+/** Numeric identifiers sort first, by value. Others sort by code unit. */
 function compareIdentifiers(a: string, b: string): number {
   if (a === b) return 0;
   const [aIsNumber, bIsNumber] = [isNumber(a), isNumber(b)];
