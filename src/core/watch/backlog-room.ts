@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { DeltaBatch } from './delta-batch.ts';
 
-/** Approximate memory of one place in a queue. */
+/** Approximate memory of one queue slot. */
 const placeBytes = 16;
 
 /** Limits the memory of all batches that wait for sinks. A batch in several queues counts once. */

@@ -67,7 +67,7 @@ export function writeGone(out: WireWriter, kind: EventKind, revision: number, na
 }
 
 function beginGone(out: WireWriter, kind: EventKind, revision: number, name: InstanceName): void {
-  assert(kind !== 'put', 'an instance that is there, told as one that is not');
+  assert(kind !== 'put', 'put encoded as a removal');
   out.beginMessage(eventsField).uint(1, kindNumbersOfEvents[kind]).uint(2, revision).beginMessage(4);
   out.string(1, name.namespace).string(2, name.service).string(3, name.id).endMessage();
 }

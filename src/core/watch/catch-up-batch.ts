@@ -106,7 +106,7 @@ export class CatchUpBatch {
   }
 
   get startRevision(): number {
-    assert(this.#startRevision !== undefined, 'start of a cut that has not begun');
+    assert(this.#startRevision !== undefined, 'start of a batch that has not begun');
     return this.#startRevision;
   }
 
@@ -116,7 +116,7 @@ export class CatchUpBatch {
 
   /** The revision that the batch shows. Only a complete batch has one. */
   get revision(): number {
-    assert(this.#complete, 'revision of a cut that is not complete');
+    assert(this.#complete, 'revision of a batch that is not complete');
     return this.#revision;
   }
 
@@ -129,13 +129,13 @@ export class CatchUpBatch {
   }
 
   begin(revision: number): void {
-    assert(!this.begun, 'cut begun twice');
+    assert(!this.begun, 'batch begun twice');
     this.#startRevision = revision;
   }
 
   /** Adds an instance in its present state. `revision` is that of its last change. */
   add(revision: number, view: Uint8Array): void {
-    assert(!this.#complete, 'instance added to a complete cut');
+    assert(!this.#complete, 'instance added to a complete batch');
     this.#puts.add(revision, view);
   }
 
@@ -158,7 +158,7 @@ export class CatchUpBatch {
 
   /** Completes the batch. Everything is read, and all changes up to `revision` are recorded. */
   finish(revision: number, nowMs: number): void {
-    assert(this.reader.done && !this.#complete, 'cut finished before everything was read, or twice');
+    assert(this.reader.done && !this.#complete, 'batch finished before everything was read, or twice');
     const changes = this.reader.kind === 'changes';
     const fixed = this.#fixes.size === 0 ? undefined : new Set(this.#fixes.keys());
     this.#puts.close(fixed);
@@ -183,7 +183,7 @@ export class CatchUpBatch {
    * even if it is empty.
    */
   parts(after: number): number {
-    assert(this.#complete, 'parts of a cut that is not complete');
+    assert(this.#complete, 'parts of a batch that is not complete');
     if (this.reader.kind === 'all') return Math.max(1, this.#puts.partsBehind(after));
     const gone = this.#gone.partsBehind(after);
     return this.#puts.partsBehind(after) + gone - (this.#isJoined(after) ? 1 : 0);
@@ -191,7 +191,7 @@ export class CatchUpBatch {
 
   /** One part for one watch. Do not change the result: watches share the buffer. */
   response(part: number, to: number, receiver: BatchReceiver, header: BatchHeader): Uint8Array {
-    assert(this.#complete && to >= this.#revision, () => `cut of ${this.key} sent as of ${to}`);
+    assert(this.#complete && to >= this.#revision, () => `batch of ${this.key} sent as of ${to}`);
     const { watchId, kind, from, after } = receiver;
     const parts = this.parts(after);
     const name = `${watchId} ${kind} ${from} ${after} ${to} ${header.linearizable} ${header.ageMs}`;

@@ -15,7 +15,7 @@ import type { TurnWork } from './turn-work.ts';
 const readWorkBytes = 1_024;
 const noBatches: readonly CatchUpBatch[] = [];
 
-/** What the cache needs of the hub. */
+/** The cache's view of the hub. */
 export interface CacheSource {
   /** Another object after the state was replaced. */
   state(): Registry;
@@ -51,9 +51,9 @@ export class CatchUpCache {
   readonly #listening = new ScopeMap<CatchUpBatch>();
   /** Complete batches of changes without readers. */
   readonly #idleChanges = new Set<CatchUpBatch>();
-  /** Of all batches in `#alive`. */
+  /** Total size of the batches in `#alive`. */
   #bytes = 0;
-  /** Of complete batches without readers. */
+  /** Total size of complete batches without readers. */
   #cachedBytes = 0;
 
   constructor(source: CacheSource, work: TurnWork, bounds: WatchBounds) {
@@ -80,7 +80,7 @@ export class CatchUpCache {
     return this.#acquire(batch, holder);
   }
 
-  /** Does the same for the changes after `holder.coveredTo`. The log must know all of them. */
+  /** Like `snapshot`, for the changes after `holder.coveredTo`. The log must contain all of them. */
   changes(subject: BatchSubject, holder: BatchHolder, log: ChangeLog): CatchUpBatch | undefined {
     const key = `changes ${subject.key}`;
     const { coveredTo } = holder;
@@ -183,7 +183,7 @@ export class CatchUpCache {
   /** Whether the batch helps a watch that has the changes up to `coveredTo`, or can be extended to. */
   #isUseful(batch: CatchUpBatch, coveredTo: number): boolean {
     if (batch.complete) {
-      // When half of the room is taken, reuse the existing batch: it still moves its reader forward.
+      // Above half of the memory limit, reuse the existing batch: it still moves its reader forward.
       const isPressed = this.#bytes + batch.bytes > this.#bounds.snapshotBytesMax / 2;
       return batch.reader.from <= coveredTo && coveredTo < batch.revision && (isPressed || this.#isFresh(batch));
     }
@@ -212,7 +212,7 @@ export class CatchUpCache {
   /** False: the batch must wait, or cannot be made. */
   #begin(batch: CatchUpBatch): boolean {
     const { revision } = this.#source.state().position;
-    // The log does not have the changes yet that the hub has not processed.
+    // The log lacks changes that the hub has not processed yet.
     if (batch.reader.kind === 'changes' && this.#source.served() !== revision) return false;
     const before = batch.bytes;
     if (!batch.reader.begin()) {
@@ -267,7 +267,8 @@ export class CatchUpCache {
         if (holder.takenMs > stalledSinceMs) continue;
         this.release(holder);
         if (holder.partsTaken === 0) holder.batchReady();
-        else holder.batchLost(`the batch was not read for ${this.#bounds.snapshotStallMs} ms and its room was needed`);
+        else
+          holder.batchLost(`the batch was not read for ${this.#bounds.snapshotStallMs} ms and its memory was needed`);
       }
     }
     return this.#bytes <= this.#bounds.snapshotBytesMax;
@@ -288,7 +289,7 @@ export class CatchUpCache {
   }
 
   #drop(batch: CatchUpBatch): void {
-    assert(batch.holders.size === 0 && batch.waiting.size === 0, () => `cut of ${batch.key} dropped while it is used`);
+    assert(batch.holders.size === 0 && batch.waiting.size === 0, () => `batch ${batch.key} dropped while in use`);
     if (this.#newest.get(batch.key) === batch) this.#newest.delete(batch.key);
     if (!this.#alive.delete(batch)) return;
     this.#making.delete(batch);

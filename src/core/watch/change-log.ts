@@ -152,7 +152,7 @@ export class ChangeLog {
     let oldest = Infinity;
     for (const user of this.users) oldest = Math.min(oldest, user.neededFrom);
     if (oldest !== Infinity && oldest > this.#since) this.#since = Math.min(oldest, this.#lastRevision() - 1);
-    // The loop over all users is worth its time only after so many changes. They also remove the old entries.
+    // Amortize the loop over all users across this many changes, which also remove the old entries.
     this.#untilReview = Math.max(reviewEveryMin, this.#size >> 1, this.users.size);
   }
 

@@ -14,7 +14,7 @@ type Responses = readonly Uint8Array[];
  */
 export class DeltaBatch {
   readonly to: number;
-  /** The most that all responses to one watch take. */
+  /** Maximum total size of the responses to one watch. */
   readonly bytes: number;
   /** The number of queues that hold it. Only BacklogRoom changes it. */
   waiting = 0;
@@ -36,7 +36,7 @@ export class DeltaBatch {
     return this.#bodies.length;
   }
 
-  /** The most that one response takes. */
+  /** Maximum size of one response. */
   partBytes(part: number): number {
     return headBytesMax + must(this.#bodies[part], 'part of a batch').length;
   }

@@ -70,13 +70,13 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
       throw invalidField('create.watch_id', `is ${watchId}, which is open on this stream`);
     const max = this.#hub.bounds.watchesPerStreamMax;
     if (this.#watches.size + this.#endings >= max) {
-      const message = `${max} watches are open or their end is not read, the most of a stream; use another stream`;
+      const message = `${max} watches are open or ended but unread, the limit per stream; use another stream`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
     }
     const { revision } = this.#hub.state().position;
     if (resumeRevision > revision) {
       const message = `this member has applied revision ${revision}, not yet ${resumeRevision}`;
-      throw new RollcallError('MEMBER_BEHIND', `${message}; ask again, or another member`, { retryAfterMs: 1_000 });
+      throw new RollcallError('MEMBER_BEHIND', `${message}; retry, or use another member`, { retryAfterMs: 1_000 });
     }
     if (this.#closed) return;
     const watch = new HubWatch(spec, this, this.#hub.index, this.#hub.room);
@@ -97,7 +97,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     const watch = this.#watches.get(watchId);
     if (watch === undefined) return;
     if (revision > watch.takenTo) {
-      throw invalidField('ack.revision', `is ${revision}, and the watch was sent up to ${watch.takenTo} only`);
+      throw invalidField('ack.revision', `is ${revision}, but the last revision sent is ${watch.takenTo}`);
     }
     watch.ackedTo = Math.max(watch.ackedTo, revision);
   }
@@ -108,7 +108,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     if (watch === undefined) {
       const max = this.#hub.bounds.endingsPerStreamMax;
       if (this.#endings >= max) {
-        throw new RollcallError('OVERLOADED', `${max} answers of this stream are not read`, { retryAfterMs: 1_000 });
+        throw new RollcallError('OVERLOADED', `${max} responses on this stream are unread`, { retryAfterMs: 1_000 });
       }
       watch = new HubWatch(neverOpened(watchId), this, this.#hub.index, this.#hub.room);
     }

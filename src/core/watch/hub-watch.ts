@@ -25,7 +25,7 @@ export interface WatchOwner extends Pick<WatchStream, 'fail'> {
   mark(watch: HubWatch): boolean;
 }
 
-/** So many empty places may precede the first batch of a queue. */
+/** The queue is compacted only after this many slots at its front have been consumed. */
 const emptyPlacesMax = 64;
 
 /** The position of one watch, and the batches that wait for the sink of its stream. */
@@ -117,7 +117,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     return this.#first < this.#queue.length || this.#ending !== undefined;
   }
 
-  /** Whether a batch waits of which nothing is sent. */
+  /** Whether the queue holds a batch that has not started sending. */
   get hasUnbegun(): boolean {
     return this.#queue.length - this.#first > (this.#partsSent > 0 ? 1 : 0);
   }
@@ -165,10 +165,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     return { response, bytes };
   }
 
-  /**
-   * Drops the batches of which nothing is sent, and moves the watch back to the end of the last other one. Returns
-   * their bytes.
-   */
+  /** Drops the batches that have not started sending and rewinds the watch to before them. Returns their size. */
   dropUnbegun(): number {
     let at = this.#first;
     let from = this.#firstFrom;

@@ -20,7 +20,7 @@ export interface WatchSpec {
   readonly replaces?: boolean;
   /** End after the snapshot, or once all changes after `resumeRevision` are sent. */
   readonly once: boolean;
-  /** As the client says. Default: false. */
+  /** Whether the client reports that it follows routes. Default: false. */
   readonly obeysRoutes?: boolean;
   /** 0 = no progress marks. */
   readonly progressIntervalMs: number;

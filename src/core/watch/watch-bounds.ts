@@ -7,26 +7,26 @@ export interface WatchBounds {
    * coalesced changes later.
    */
   readonly backlogBytesMax: number;
-  /** The same for all streams together. A shared batch counts once. */
+  /** Backlog limit for all streams together. A shared batch counts once. */
   readonly backlogsBytesMax: number;
   /** The size of one WatchResponse, unless a single event is larger. */
   readonly partBytesMax: number;
   /**
-   * The same for snapshots and missed changes. The sink of each stream copies a part, so 1,000 streams that stop
-   * reading hold at most 128 MiB.
+   * Response size limit for snapshots and missed changes. Each stream's sink copies a part, so 1,000 stalled streams
+   * hold at most 128 MiB.
    */
   readonly catchUpPartBytesMax: number;
-  /** A slow reader gets up to so many missed bytes change by change. Above this, it gets each changed instance once. */
+  /** A slow reader that missed up to this many bytes gets every change. Above it, changes are coalesced. */
   readonly plainCatchUpBytesMax: number;
   /** Memory of all change logs together. */
   readonly changedKeysBytesMax: number;
-  /** For so long, other readers share the coalesced changes that were made for one. */
+  /** How long other readers may reuse a batch of coalesced changes. */
   readonly changesReuseMs: number;
   /** Memory of all snapshots and coalesced changes. */
   readonly snapshotBytesMax: number;
   /** The part of it that may be kept without readers, for the next watch of the same service. */
   readonly snapshotCacheBytesMax: number;
-  /** If room is needed, a reader that has taken nothing for so long loses its snapshot. */
+  /** Under memory pressure, a reader that has stalled for this long loses its snapshot. */
   readonly snapshotStallMs: number;
   /** Bytes of snapshots and missed changes that one turn of the event loop makes: 2 to 5 ms. */
   readonly turnWorkBytesMax: number;

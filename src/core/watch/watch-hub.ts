@@ -164,7 +164,7 @@ export class WatchHub {
     this.#endAll(reason);
   }
 
-  /** Ends all watches with NOT_SERVING, and refuses new ones. */
+  /** Ends all watches with NOT_SERVING, and rejects new ones. */
   stop(reason: string): void {
     if (this.#stopReason !== undefined) return;
     this.#stopReason = reason;
@@ -199,7 +199,7 @@ export class WatchHub {
     }
   }
 
-  /** Who follows which service. Watches of a whole namespace say nothing about calls. */
+  /** Lists the watchers of each service. Skips namespace-wide watches, which do not imply calls. */
   *followers(): Generator<StreamOpener & { readonly target: string }, void, undefined> {
     for (const { members, namespace, service } of this.#index.all()) {
       if (service === '') continue;
