@@ -49,10 +49,10 @@ export class Catalog {
   }
 
   /**
-   * Puts a view in the place of whatever is there, and returns the service.
+   * Inserts or replaces a view, and returns the service.
    *
    * @param view Copied.
-   * @param kept The same bytes in memory that is never written again; kept until the change is flushed.
+   * @param kept The same bytes in immutable memory; retained until the change is flushed.
    */
   put(name: InstanceName, view: Uint8Array, kept: Uint8Array, revision: number): ServiceArena {
     const arena = this.obtain(name.namespace, name.service);
@@ -62,7 +62,7 @@ export class Catalog {
     return arena;
   }
 
-  /** Removes an instance that is there, and is on no lease any more. */
+  /** Removes an existing instance, which must already be detached from its lease. */
   remove(name: InstanceName, revision: number): void {
     const arena = this.service(name.namespace, name.service);
     const view = arena?.get(name.id);
@@ -75,13 +75,13 @@ export class Catalog {
     if (arena.count === 0) this.#drop(arena);
   }
 
-  /** A load has appended an instance to this service. */
+  /** Counts an instance that a load has appended to this service. */
   countLoaded(arena: ServiceArena, modifyRevision: number): void {
     this.#instances += 1;
     if (modifyRevision > arena.modifyRevision) arena.modifyRevision = modifyRevision;
   }
 
-  /** A service's record of its last removal, from the store. */
+  /** Loads the stored revision of a service's last removal. */
   loadRemoval(namespace: string, service: string, bytes: Uint8Array, revisionMax: number): void {
     const arena = this.service(namespace, service);
     assert(arena !== undefined && arena.removalRevision === 0, 'record of a service without instances');
@@ -114,7 +114,7 @@ export class Catalog {
     }
   }
 
-  /** The same of namespaces. */
+  /** Like `summaries`, for namespaces. */
   *namespaces(prefix: string, afterNamespace: string): Iterable<NamespaceSummary> {
     for (const namespace of namesAfter(this.#namespaceNames, prefix, afterNamespace)) {
       yield { namespace, services: (this.#namespaces.get(namespace) as Namespace).services.size };
@@ -145,7 +145,7 @@ export class Catalog {
     return arena;
   }
 
-  /** What remains of a removal is its revision; without it modifyRevision would go back at a restart. */
+  /** Persists the revision of a removal. Otherwise modifyRevision would go backwards after a restart. */
   #recordRemoval(arena: ServiceArena, revision: number): void {
     const before = arena.removalRevision;
     const after = arena.count === 0 ? 0 : revision;
@@ -171,7 +171,7 @@ export class Catalog {
   }
 }
 
-/** In order, those that begin with `prefix` and come after `after`. */
+/** Yields, in order, the names that begin with `prefix` and come after `after`. */
 function* namesAfter(names: SortedStrings, prefix: string, after: string): Iterable<string> {
   const resumes = after >= prefix;
   for (const name of names.from(resumes ? after : prefix, !resumes)) {

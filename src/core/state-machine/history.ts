@@ -32,18 +32,18 @@ interface OfNamespace {
   readonly services: Map<string, SequenceList>;
 }
 
-/** Where the records of one service are entered. */
+/** The lists that index one service's records. */
 interface Lists {
   readonly all: SequenceList;
   readonly own: SequenceList;
 }
 
 /**
- * The changes of the last revisions, bounded in revisions and bytes; part of the persisted state. Views are copies of
- * its own, so the arenas may drop theirs at any time.
+ * The changes of recent revisions, limited in revisions and bytes; part of the persisted state. It copies views, so the
+ * arenas may drop theirs at any time.
  *
- * The key of a record is its revision and its place within it. A revision is forgotten as a whole: the floor rises at
- * once, though its records go a few with each command, so that no command has to drop very many.
+ * A record's key is its revision and its index within it. Revisions are trimmed as a whole: the floor rises at once,
+ * but records are deleted a few per command to keep each command fast.
  */
 export class History {
   readonly #bounds: HistoryBounds;
@@ -58,7 +58,7 @@ export class History {
   /** Revisions above the floor that have changed instances: those of other tables do not count. */
   #revisions = 0;
   #revision = 0;
-  /** Of the oldest and the newest record within their revisions. */
+  /** Indexes of the oldest and newest record within their revisions. */
   #firstIndex = 0;
   #lastIndex = -1;
 
@@ -91,20 +91,20 @@ export class History {
     };
   }
 
-  /** Adds a delete; returns what was there in memory that is never written again. */
+  /** Adds a delete. Returns the removed view in immutable memory. */
   delete({ revision, name, cause, reason, before }: Removal, by?: ChangeCause): Uint8Array {
     begin(writer, revision, 'delete', name, by).byte(causes.indexOf(cause)).sizedString(reason).sized(before);
     const kept = this.#add(revision, name);
     return kept.subarray(kept.length - before.length);
   }
 
-  /** Forgets the oldest until the bounds hold, or enough is done for a command that added so many records. */
+  /** Drops the oldest records until the limits hold. The work per call is limited, and grows with `added`. */
   trim(added: number): void {
     const countMax = this.#bounds.historyTrimmedMin + 2 * added;
     for (let left = countMax; left > 0 && this.#mustForget(); left -= 1) this.#forgetFirst();
   }
 
-  /** At this revision no instance changes, but a record of another table. */
+  /** Skips a revision that changed table records but no instance. */
   pass(revision: number): void {
     if (revision === this.#revision) return;
     this.#revision = revision;
@@ -116,7 +116,7 @@ export class History {
     return last !== undefined && this.#revisionAt(last) > this.#floor;
   }
 
-  /** All services that it remembers. Changes may come meanwhile. */
+  /** Yields all services in the history. The state may change during iteration. */
   *remembered(): Generator<ServiceName, void, undefined> {
     for (const [namespace, { services }] of this.#namespaces) {
       for (const service of services.keys()) if (this.remembers(namespace, service)) yield { namespace, service };
@@ -124,8 +124,8 @@ export class History {
   }
 
   /**
-   * Changes in (from, to] of one service, or of a namespace where service is ''; the first is found by bisection, and
-   * no others are looked at. Use the result before the next change: what is forgotten meanwhile is an invariant broken.
+   * Yields the changes in (from, to] of one service, or of a namespace if service is ''. Finds the first by binary
+   * search and reads no unrelated records. Consume the result before the next change, which may trim them.
    */
   *changes(namespace: string, service: string, from: number, to: number): Generator<ChangeEvent, void, undefined> {
     const found = this.#namespaces.get(namespace);
@@ -166,14 +166,14 @@ export class History {
   }
 
   /**
-   * A record from the store, in order.
+   * Loads a stored record. Call in key order.
    *
-   * @param mayPass There may be revisions that have changed no instance.
+   * @param mayPass Allows gaps: revisions that changed no instance.
    */
   load(revision: number, index: number, record: Uint8Array, mayPass = false): void {
     const service = this.#checker.check(record, revision);
     if (this.#queue.count === 0) {
-      // What is there of a revision that has lost its first records is forgotten already.
+      // A partially deleted revision counts as trimmed.
       this.#floor = index === 0 ? revision - 1 : revision;
       this.#firstIndex = index;
     } else {
@@ -212,9 +212,9 @@ export class History {
     return storedBytes;
   }
 
-  /** After a load: the history ends where the state stands; an empty one begins there. */
+  /** Checks that the loaded history ends at the state's revision. An empty history begins there. */
   finishLoad(revision: number, mayPass = false): void {
-    // Frees the names that the load has met.
+    // Frees the names cached during the load.
     this.#checker = new ChangeChecker();
     this.#numbered = [];
     if (this.#queue.count === 0) {
@@ -225,7 +225,7 @@ export class History {
     assert(this.#revision === revision, () => `history ends at ${this.#revision}, the state at ${revision}`);
   }
 
-  /** Takes what the writer holds. */
+  /** Appends the record that is in `writer`. */
   #add(revision: number, name: InstanceName): Uint8Array {
     assert(revision === this.#revision || revision === this.#revision + 1, 'history skips a revision');
     this.#lastIndex = revision === this.#revision ? this.#lastIndex + 1 : 0;
@@ -237,7 +237,7 @@ export class History {
     return record;
   }
 
-  /** The next record of the queue is of this service. */
+  /** Indexes the queue's next record under this service. */
   #enter(name: ServiceName): void {
     const { all, own } = this.#listsOf(name);
     all.push(this.#queue.next);

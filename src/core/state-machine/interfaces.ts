@@ -2,24 +2,24 @@ import type { TableChange, TableReader } from './tables/table.ts';
 import type { ApplyOutcome, ChangeEvent, CommandResult, InstanceName, LostInstance } from './types.ts';
 
 export interface TableSize {
-  /** Records in the scopes that are followed. */
+  /** Number of records in watchable scopes. */
   readonly followed: number;
-  /** Of all records, with their names. */
+  /** Total size of all records, including their ids. */
   readonly bytes: number;
 }
 
-/** One of the further tables with its last changes, as applied. */
+/** An auxiliary table and its recent changes, as applied. */
 export interface TableHistory extends TableReader {
-  /** Changes behind this revision are known. */
+  /** Changes after this revision are available. */
   readonly floor: number;
   readonly size: TableSize;
-  /** Whether an encoded command makes room, and adds nothing. */
+  /** Whether an encoded command only frees space. */
   onlyRemoves(command: Uint8Array): boolean;
-  /** What an encoded command says, for people. Throws InvariantError for anything that the table does not read. */
+  /** Decodes a command for display. Throws InvariantError if it is malformed. */
   readCommand(command: Uint8Array): unknown;
   /** Bytes of records that an encoded command may move. */
   movedBytes(command: Uint8Array): number;
-  /** The last revision that has changed any scope that is followed; 0 where none is known. */
+  /** The last revision that changed any watchable scope, or 0 if unknown. */
   readonly lastChangedAt: number;
   /** The last revision that has changed a scope; 0 where none is known. */
   changedAt(scope: string): number;
@@ -27,27 +27,27 @@ export interface TableHistory extends TableReader {
   changes(scope: string | undefined, from: number, to: number): Iterable<TableChange>;
 }
 
-/** Where the state stands. */
+/** How far the state has applied the log. */
 export interface StatePosition {
   readonly index: number;
   readonly term: number;
   readonly revision: number;
-  /** Sum of the milliseconds that entries carried: the clock of every duration in apply. */
+  /** Sum of the elapsed times in all entries. Apply measures every duration on this clock. */
   readonly replicatedTimeMs: number;
 }
 
-/** Where a cluster stood when it was made from a backup, or from the last member of another. */
+/** The position at which a cluster was restored from a backup, or from the last member of another cluster. */
 export interface Restored {
   readonly revision: number;
   readonly replicatedTimeMs: number;
 }
 
-/** What an entry of the log says to the state. */
+/** A log entry as the state machine sees it. */
 export interface AppliedEntry {
   readonly index: number;
   readonly term: number;
   readonly data: Uint8Array;
-  /** The entry raises the feature level to this; one that does not raise it changes nothing. */
+  /** Raises the feature level to this value. A lower value is ignored. */
   readonly featureLevel?: number;
 }
 
@@ -90,7 +90,7 @@ export interface SessionInfo {
   readonly instances: number;
   /** In key byte order, at most `lostPerSessionMax`. */
   readonly lost: readonly LostInstance[];
-  /** More were lost than are remembered. */
+  /** Whether `lost` has overflowed. */
   readonly moreLost: boolean;
 }
 
@@ -115,11 +115,11 @@ export interface NamespaceSummary {
  */
 export interface Registry {
   readonly position: StatePosition;
-  /** Of what the cluster writes, as of `position`: see base/feature-levels.ts. */
+  /** The cluster's feature level as of `position`: see base/feature-levels.ts. */
   readonly featureLevel: number;
-  /** At which the cluster was made from the state of another one: see restored-state.ts; undefined: it was not. */
+  /** Set if the cluster was restored from another cluster's state: see restored-state.ts. */
   readonly restored: Restored | undefined;
-  /** Of the lease that is granted next; ids only rise. */
+  /** Lease ids only increase. */
   readonly nextLeaseId: number;
   /** 32 hex digits over the whole state as of `position`. */
   stateHash(): string;
@@ -139,12 +139,12 @@ export interface Registry {
   /** Copies what it keeps of the value, so the caller may reuse that memory. */
   addLoaded(key: string, value: Uint8Array): void;
   /**
-   * The same, and much faster, for a key that stands directly between its length (four bytes, big endian) and its
-   * value. With a known hash it also takes a run.
+   * A much faster `addLoaded` for a contiguous record: key length (four bytes, big endian), key, value. With a known
+   * hash it also accepts a run.
    */
   addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void;
   finishLoad(): { readonly stateHash: string };
-  /** The records that memory holds as they are stored, in order of their prefixes: instances and their history. */
+  /** The key ranges that memory holds in their stored form, ordered by prefix: instances and their history. */
   heldRanges(): readonly HeldRange[];
 
   /** Changed since the last freeze. At most one frozen set at a time; release it when durable (on failure: crash). */
@@ -165,12 +165,12 @@ export interface Registry {
     countMax: number,
     bytesMax: number,
   ): { readonly views: readonly Uint8Array[]; readonly lastId: string; readonly more: boolean };
-  /** All ids of a service with their views are reachable by `views`; this is one of them. */
+  /** The encoded InstanceView of one instance. */
   view(namespace: string, service: string, id: string): Uint8Array | undefined;
   incarnationOf(namespace: string, service: string, id: string): number | undefined;
-  /** Has instances, or the history still remembers one. */
+  /** Whether the service has instances or still appears in the history. */
   isKnown(namespace: string, service: string): boolean;
-  /** The services that the history remembers, also those without instances. Changes may come meanwhile. */
+  /** The services in the history, including empty ones. The state may change during iteration. */
   remembered(): Iterable<ServiceName>;
   services(
     namespace: string,
@@ -178,20 +178,20 @@ export interface Registry {
     afterService: string,
     countMax: number,
   ): { readonly services: readonly ServiceSummary[]; readonly more: boolean };
-  /** Those with instances, in byte order, that begin with `prefix` and come after `afterNamespace`. */
+  /** Namespaces with instances, in byte order, that begin with `prefix` and come after `afterNamespace`. */
   namespaces(
     prefix: string,
     afterNamespace: string,
     countMax: number,
   ): { readonly namespaces: readonly NamespaceSummary[]; readonly more: boolean };
   lease(leaseId: number): LeaseInfo | undefined;
-  /** The first of them in byte order of their keys; none if the lease is not there. */
+  /** The lease's first instances in byte order of keys. Empty if the lease does not exist. */
   leaseInstances(leaseId: number, countMax: number): readonly InstanceName[];
-  /** The identity that has opened a lease; '': it is anybody's, or not there. */
+  /** The identity that opened the lease, or '' if it is unowned or does not exist. */
   leaseOwner(leaseId: number): string;
   /** Live leases, ascending by id, those above `afterLeaseId`; at most `countMax`. Changes may come between calls. */
   liveLeases(afterLeaseId: number, countMax: number): readonly LeaseInfo[];
-  /** Undefined where it has ended. */
+  /** Undefined if the session has ended. */
   session(sessionId: number): SessionInfo | undefined;
   /** Ended leases that still hold instances (to be reaped). */
   endedLeases(): Iterable<LeaseInfo>;
@@ -202,7 +202,7 @@ export interface Registry {
     readonly sessions: number;
   };
 
-  /** A table beside the instances. Throws InvariantError where this build has none of this name. */
+  /** Returns an auxiliary table. Throws InvariantError if this build does not know it. */
   table(name: string): TableHistory;
 
   /** The oldest revision from which changes are still known: history holds (floor, position.revision]. */
@@ -212,7 +212,7 @@ export interface Registry {
    * and to <= position.revision. In order, whole revisions.
    */
   changes(namespace: string, service: string, from: number, to: number): Iterable<ChangeEvent>;
-  /** What the history has of a service before a revision, the last change first. Use it before the next change. */
+  /** A service's changes before a revision, newest first. Consume them before the next change. */
   latestChanges(namespace: string, service: string, before: number): Iterable<ChangeEvent>;
 }
 

@@ -29,11 +29,11 @@ const slash = 0x2f;
 const numberDigits = 14;
 const indexDigits = 4;
 const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
-/** Of a record of a table. */
+/** Maximum id length of a table record. */
 export const tableIdLengthMax = 1_024;
-/** Of any record. */
+/** Maximum size of any record. */
 export const recordBytesMax = 16 * 1024 * 1024;
-/** Printable ASCII without space: a table encodes what else its names may hold. */
+/** Printable ASCII without spaces. Tables must escape other characters. */
 const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,256})\/([!-~]{1,1024})$/;
 
 export type ParsedKey =
@@ -72,7 +72,7 @@ export function sessionKey(sessionId: number): string {
   return `g/${fixedNumber(sessionId)}`;
 }
 
-/** @param instance As `instanceText` gives it. */
+/** @param instance Output of `instanceText`. */
 export function lostKey(sessionId: number, instance: string): string {
   return `h/${fixedNumber(sessionId)}/${instance}`;
 }
@@ -88,7 +88,7 @@ export function tableChangeKey(table: string, sequence: number): string {
   return `j/${table}/${fixedNumber(sequence)}`;
 }
 
-/** A name as it stands in keys. */
+/** Formats an instance name for use in keys. */
 export function instanceText(name: InstanceName): string {
   return `${name.namespace}/${name.service}/${name.id}`;
 }
@@ -136,7 +136,7 @@ export function parseKey(key: string): ParsedKey {
 
 /** Parses keys that come in order. Most instances belong to the service of the one before, whose name is reused. */
 export class KeyParser {
-  /** What the key of the last instance had before its id. */
+  /** The last instance's key without its id. */
   #prefix = '';
   #namespace = '';
   #service = '';
@@ -159,7 +159,7 @@ export class KeyParser {
   }
 }
 
-/** What `parseKey` finds in a key of the history that is given as bytes. Undefined: it is none. */
+/** Parses a history key from bytes. Returns undefined for any other key. */
 export function historyPlaceAt(
   bytes: Uint8Array,
   start: number,
@@ -175,7 +175,7 @@ export function historyPlaceAt(
   return Number.isSafeInteger(revision) && index >= 0 ? { revision, index } : undefined;
 }
 
-/** The name in a text that `instanceText` gave. */
+/** The inverse of `instanceText`. */
 export function instanceNameIn(text: string): InstanceName {
   const [namespace = '', service = '', id = ''] = text.split('/');
   return { namespace, service, id };
@@ -188,7 +188,7 @@ function parsedName(text: string, key: string): InstanceName {
   return name;
 }
 
-/** Copies: a part cut from the key would keep the whole key in memory. */
+/** Copies the parts, because a substring would keep the whole key in memory. */
 function parts(text: string): string[] {
   return text.split('/').map((part) => Buffer.from(part, 'latin1').toString('latin1'));
 }
@@ -206,7 +206,7 @@ function hexOf(word: number, digits: number): string {
   return text;
 }
 
-/** Cuts no parts from the key, since up to half of all records have such a key. */
+/** Avoids substrings, since up to half of all records have a history key. */
 function parsedHistoryKey(key: string): ParsedKey {
   const indexAt = 3 + numberDigits;
   assert(key[1] === '/' && key[indexAt - 1] === '/' && key.length === indexAt + indexDigits, () => malformed(key));
@@ -236,5 +236,5 @@ function digitOf(code: number): number {
 }
 
 function malformed(key: string): string {
-  return `no key of the state: ${JSON.stringify(key)}`;
+  return `invalid state key: ${JSON.stringify(key)}`;
 }

@@ -128,7 +128,7 @@ export class RegistryState implements Registry {
     this.#index = entry.index;
     this.#term = entry.term;
     counters.replicatedTimeMs = replicatedTimeMs;
-    // It never falls, whatever a leader proposes that has not seen the latest yet.
+    // The level never decreases, even if a leader that has not seen the latest one proposes that.
     if (featureLevel > counters.featureLevel) counters.featureLevel = featureLevel;
     const turn = new ApplyTurn(this.#parts, entry.term, batch?.wallMs ?? 0);
     if (batch === undefined) return turn.outcome;
@@ -242,7 +242,7 @@ export class RegistryState implements Registry {
     countMax: number,
     bytesMax: number,
   ): { readonly views: readonly Uint8Array[]; readonly lastId: string; readonly more: boolean } {
-    assert(countMax > 0, 'a page of no instances');
+    assert(countMax > 0, 'page size must be positive');
     const arena = this.#parts.catalog.service(namespace, service);
     const views: Uint8Array[] = [];
     let bytes = 0;
@@ -286,7 +286,7 @@ export class RegistryState implements Registry {
     afterService: string,
     countMax: number,
   ): { readonly services: readonly ServiceSummary[]; readonly more: boolean } {
-    assert(countMax > 0, 'a page of no services');
+    assert(countMax > 0, 'page size must be positive');
     const services: ServiceSummary[] = [];
     for (const summary of this.#parts.catalog.summaries(namespace, prefix, afterService)) {
       if (services.length === countMax) return { services, more: true };
@@ -300,7 +300,7 @@ export class RegistryState implements Registry {
     afterNamespace: string,
     countMax: number,
   ): { readonly namespaces: readonly NamespaceSummary[]; readonly more: boolean } {
-    assert(countMax > 0, 'a page of no namespaces');
+    assert(countMax > 0, 'page size must be positive');
     const namespaces: NamespaceSummary[] = [];
     for (const summary of this.#parts.catalog.namespaces(prefix, afterNamespace)) {
       if (namespaces.length === countMax) return { namespaces, more: true };

@@ -26,8 +26,8 @@ interface RequestRecord {
 }
 
 /**
- * Results of writes that carried a request id, kept at least `requestIdTtlMs` of replicated time. They are forgotten in
- * the order in which they came; a full table refuses new ones rather than forget early.
+ * Results of writes with a request id, kept for at least `requestIdTtlMs` of replicated time. They expire in FIFO
+ * order. A full table rejects new requests instead of evicting early.
  */
 export class RequestTable {
   readonly #bounds: RequestBounds;
@@ -55,9 +55,9 @@ export class RequestTable {
   }
 
   /**
-   * The result of the first request with this id: 'new' where there was none, 'reused' where it was another request.
+   * Returns the stored result for this id, 'new' if there is none, or 'reused' if a different request used the id.
    *
-   * @param identity The bytes that a repeat has in common with the first (DecodedCommand.identity).
+   * @param identity The bytes that must be identical in a retry (DecodedCommand.identity).
    */
   find(requestId: string, identity: Uint8Array): CommandResult | 'new' | 'reused' {
     const sequence = this.#shard(requestId).get(requestId);
@@ -83,7 +83,7 @@ export class RequestTable {
     this.#records.changed(requestKey(sequence), undefined, value);
   }
 
-  /** Forgets, in order, what is old enough; at most what is enough for an entry of so many commands. */
+  /** Drops expired results, oldest first. The work per call is limited, and grows with `commands`. */
   trim(nowMs: number, commands: number): void {
     const countMax = this.#bounds.requestIdsTrimmedMin + 2 * commands;
     for (let count = 0; count < countMax && this.#queue.count > 0; count += 1) {
@@ -97,7 +97,7 @@ export class RequestTable {
     }
   }
 
-  /** A record from the store, in order. */
+  /** Loads a stored record. Call in key order. */
   load(sequence: number, value: Uint8Array, nowMs: number): void {
     if (this.#queue.count === 0) this.#queue = new RecordQueue(sequence);
     assert(sequence === this.#queue.next, () => `request ${sequence} loaded, ${this.#queue.next} expected`);
@@ -116,7 +116,7 @@ export class RequestTable {
   }
 
   #shard(requestId: string): Map<string, number> {
-    // The ends differ most: counters stand there, and random ids are random anywhere.
+    // The last characters vary most: counters come last, and random ids are random throughout.
     const last = requestId.charCodeAt(requestId.length - 1);
     const other = requestId.length > 1 ? requestId.charCodeAt(requestId.length - 2) : 0;
     return this.#shards[(last + other * 5) % shardCount] as Map<string, number>;

@@ -4,7 +4,7 @@ import { readRevision } from './codecs/history-record.ts';
 import { historyKey, instanceKey, parseKey } from './keys.ts';
 import { RunReader } from './persistence/record-run.ts';
 
-/** The reverse of `RunJoiner`: turns the runs of a flat file back into stored records. */
+/** The reverse of `RunJoiner`: turns the runs of a startup cache back into stored records. */
 export class RunSplitter {
   #lastKey = '';
 

@@ -1,6 +1,6 @@
 /**
- * What goes into the state machine (commands in batches, one batch an entry) and what comes out of it (results for the
- * callers, changes for the watchers).
+ * Inputs of the state machine (one batch of commands per entry) and its outputs (results for callers, changes for
+ * watchers).
  */
 
 export interface InstanceName {
@@ -9,7 +9,7 @@ export interface InstanceName {
   readonly id: string;
 }
 
-/** How an instance's life is bounded, as asked for at registration. */
+/** The lifetime requested at registration. */
 export type Lifetime =
   | { readonly kind: 'ttl'; readonly ttlMs: number }
   | { readonly kind: 'lease'; readonly leaseId: number }
@@ -19,7 +19,7 @@ export type CommandBody =
   | {
       readonly kind: 'register';
       readonly name: InstanceName;
-      /** The client's bytes, checked at the API; but for the status nothing of them is looked at here. */
+      /** The client's bytes, validated by the API. Only the status is interpreted here. */
       readonly spec: Uint8Array;
       readonly lifetime: Lifetime;
       readonly ifAbsent: boolean;
@@ -27,7 +27,7 @@ export type CommandBody =
       readonly ifIncarnation: number;
     }
   | { readonly kind: 'update'; readonly name: InstanceName; readonly spec: Uint8Array; readonly incarnation: number }
-  /** The same, and only where nothing has changed the instance since `modifyRevision`. */
+  /** Like 'update', but only if the spec has not changed since `modifyRevision`. */
   | {
       readonly kind: 'update-at';
       readonly name: InstanceName;
@@ -39,47 +39,46 @@ export type CommandBody =
   | {
       readonly kind: 'set-status';
       readonly name: InstanceName;
-      /** 0: whichever is there. */
+      /** 0 matches any incarnation. */
       readonly incarnation: number;
-      /** As rollcall.v1.InstanceStatus numbers it; not 0. */
+      /** A non-zero rollcall.v1.InstanceStatus value. */
       readonly status: number;
     }
   | { readonly kind: 'deregister'; readonly name: InstanceName; readonly incarnation: number }
   | { readonly kind: 'grant-lease'; readonly ttlMs: number }
   | { readonly kind: 'revoke-lease'; readonly leaseId: number }
-  /** Void where the lease's epoch or the entry's term is another. */
+  /** Has no effect if the lease's epoch or the entry's term differs. */
   | { readonly kind: 'expire-lease'; readonly leaseId: number; readonly epoch: number; readonly term: number }
-  /** Removes further instances of a lease that ended with more than one revision may remove. */
+  /** Removes more instances of an ended lease that had too many for one revision. */
   | { readonly kind: 'reap-lease'; readonly leaseId: number }
   /** All or nothing, one revision; no two items with one name. */
   | { readonly kind: 'batch-register'; readonly lifetime: Lifetime; readonly items: readonly BatchItem[] }
   /** A session is a lease with a record of its writes: its id is the lease's. */
   | { readonly kind: 'open-session'; readonly ttlMs: number }
   /**
-   * A new stream goes on with the session; what earlier streams of it still bring is refused from now on.
-   * `attachment` counts the streams of the session, as its client does; open-session is 1. One higher than the present
-   * takes the session over (and raises the lease's epoch), the present one is a repeat and answered again without a
-   * change, a lower one came late and is refused with SESSION_TAKEN.
+   * Resumes the session on a new stream. Commands from earlier streams are rejected from then on. `attachment` is the
+   * client's stream number; open-session is 1. A higher number takes the session over and increments the lease's epoch.
+   * The current number is a retry and changes nothing. A lower one is rejected with SESSION_TAKEN.
    */
   | { readonly kind: 'attach-session'; readonly sessionId: number; readonly attachment: number }
   | {
       readonly kind: 'write-session';
       readonly sessionId: number;
       readonly attachment: number;
-      /** The last one's plus 1; the last one itself is answered from its stored result; lower ones are refused. */
+      /** The last sequence plus 1. A retry of the last write gets its stored result; lower ones are rejected. */
       readonly sequence: number;
       /** 1 to `operationsPerWriteMax`, no two of one name. */
       readonly operations: readonly SessionOperation[];
     }
-  /** Ends the session and removes what it holds; void for any attachment but the present one. */
+  /** Ends the session and removes its instances. Only the current attachment may do so. */
   | { readonly kind: 'close-session'; readonly sessionId: number; readonly attachment: number }
-  /** Of one of the further tables, which alone can read it: see table.ts. */
+  /** A command for an auxiliary table, opaque to everything else: see table.ts. */
   | { readonly kind: 'change-table'; readonly table: string; readonly command: Uint8Array }
   /** Leases that are granted from now on have at least this id. */
   | { readonly kind: 'raise-lease-ids'; readonly leaseId: number }
   /**
-   * As register, where the member that was called has chosen a part of the spec. A repeat has in common with the first
-   * what was asked: another member may see the same caller at another address, and choose otherwise.
+   * Like 'register', but the receiving member has filled in part of the spec. Retries are matched on the original spec,
+   * because another member may see the caller at a different address.
    */
   | {
       readonly kind: 'register-chosen';
@@ -91,9 +90,9 @@ export type CommandBody =
       readonly ifAbsent: boolean;
       readonly ifIncarnation: number;
     }
-  /** What the members found when they checked instances. Without effect in another term. */
+  /** Records health check results. Ignored in another term. */
   | { readonly kind: 'judge-instances'; readonly term: number; readonly verdicts: readonly Verdict[] }
-  /** Brings the marks of the instances behind `afterId` in line with the drains and the route of their service. */
+  /** Brings the marks of the instances after `afterId` in line with the drains and the route of their service. */
   | { readonly kind: 'mark-drained'; readonly namespace: string; readonly service: string; readonly afterId: string }
   /** All or nothing, in one revision. No two items have the same name. */
   | { readonly kind: 'change-instances'; readonly items: readonly InstanceChange[] };
@@ -111,13 +110,13 @@ export type InstanceChange =
   /** Only the condition: another item was derived from this instance. */
   | ({ readonly kind: 'verify' } & ExpectedInstance);
 
-/** Void if the instance was registered or changed since it was checked. */
+/** An aggregate check result. Ignored if the instance was re-registered or changed after the check. */
 export interface Verdict {
   readonly name: InstanceName;
   readonly incarnation: number;
   /** See specRevisionOf. */
   readonly specRevision: number;
-  /** As rollcall.v1.CheckFailure numbers it; 0: it works. */
+  /** A rollcall.v1.CheckFailure value, or 0 if healthy. */
   readonly failure: number;
 }
 
@@ -137,8 +136,8 @@ export type SessionOperation =
       readonly name: InstanceName;
       readonly spec: Uint8Array;
       /**
-       * False: an explicit start, over whatever is there. True: only over nothing that this session has not lost, or
-       * over `ownIncarnation`.
+       * False: an explicit registration, which replaces any instance. True: succeeds only if the instance is absent and
+       * this session has not lost it, or if it is `ownIncarnation`.
        */
       readonly restore: boolean;
       /** 0: none. */
@@ -150,22 +149,22 @@ export type SessionOperation =
 
 export type CommandKind = CommandBody['kind'];
 
-/** One change with who, from where and why. */
+/** One change with its audit information. */
 export interface Command {
-  /** Who: identity of the caller; 'anonymous' until there is authentication, 'system' for the member itself. */
+  /** Identity of the caller; 'anonymous' until there is authentication, 'system' for the member itself. */
   readonly actor: string;
-  /** From where: the caller's address as the member saw it, or the member id. */
+  /** The caller's address as the member saw it, or the member id. */
   readonly origin: string;
-  /** Why: free text of the caller, at most 256 bytes. */
+  /** Free text from the caller, at most 256 bytes. */
   readonly reason: string;
   /** '' where none. Remembered for `requestIdTtlMs` of replicated time. */
   readonly requestId: string;
-  /** The revision of the rules that allowed it. Where a right was withdrawn since, it has no effect. */
+  /** Revision of the access rules that allowed the command. It is rejected if a permission was revoked since. */
   readonly allowedAt?: number;
   readonly body: CommandBody;
 }
 
-/** Applied twice it takes effect once, and is answered alike: by its request id, or by the numbers of its session. */
+/** Whether the command is idempotent, through its request id or its session's sequence numbers. */
 export function isRepeatable({ body, requestId }: Command): boolean {
   const isOfSession = body.kind === 'attach-session' || body.kind === 'write-session' || body.kind === 'close-session';
   return requestId !== '' || isOfSession;
@@ -182,7 +181,7 @@ const growing: ReadonlySet<CommandBody['kind']> = new Set([
   'change-table',
 ]);
 
-/** May add records, or bytes to one. */
+/** Whether the command may add or enlarge records. */
 export function mayGrow({ body }: Command): boolean {
   if (body.kind === 'write-session') return body.operations.some(({ kind }) => kind !== 'deregister');
   if (body.kind === 'change-instances') {
@@ -190,18 +189,17 @@ export function mayGrow({ body }: Command): boolean {
     const removes = body.items.some(({ kind }) => kind === 'remove');
     return body.items.some(({ ifRevision, kind }) => kind === 'put' && (ifRevision === 0 || !removes));
   }
-  // Locks are few, and must pass on while there is no room for anything else.
+  // Locks are few, and must keep changing hands when the state is full.
   if (body.kind === 'change-table' && body.table === 'locks') return false;
   return growing.has(body.kind);
 }
 
-/** May add a lease. */
 export function mayGrantLease({ body }: Command): boolean {
   if ('lifetime' in body) return body.lifetime.kind === 'ttl';
   return body.kind === 'grant-lease' || body.kind === 'open-session';
 }
 
-/** What a write answers; encoded, kept for repeats, and handed back from the leader to the member that was called. */
+/** The result of a write. It is stored for retries, and sent from the leader to the member that was called. */
 export type CommandResult =
   | {
       readonly kind: 'registered';
@@ -218,7 +216,7 @@ export type CommandResult =
       readonly leaseId: number;
       readonly ttlMs: number;
       readonly replaced: boolean;
-      /** What was registered. */
+      /** The spec as registered. */
       readonly spec: Uint8Array;
     }
   | { readonly kind: 'updated'; readonly revision: number; readonly changed: boolean }
@@ -230,7 +228,7 @@ export type CommandResult =
       readonly kind: 'lease-ended';
       readonly revision: number;
       readonly existed: boolean;
-      /** Held when the lease ended; of a reap-lease: removed by this command. */
+      /** Instances held when the lease ended. For reap-lease, those removed by this command. */
       readonly instances: number;
       /** Instances still to be removed by reap-lease. */
       readonly remaining: number;
@@ -240,10 +238,10 @@ export type CommandResult =
       readonly revision: number;
       readonly leaseId: number;
       readonly ttlMs: number;
-      /** One an item, in order. */
+      /** One per item, in order. */
       readonly items: readonly BatchOutcome[];
     }
-  /** Of open-session and attach-session. */
+  /** The result of open-session and attach-session. */
   | {
       readonly kind: 'session-opened';
       readonly revision: number;
@@ -256,14 +254,14 @@ export type CommandResult =
       readonly kind: 'session-written';
       readonly revision: number;
       readonly sequence: number;
-      /** One an operation, in order. */
+      /** One per operation, in order. */
       readonly outcomes: readonly SessionOutcome[];
     }
-  /** What the table has answered; a refusal of its own too. */
+  /** The table's encoded result, which may be a rejection. */
   | { readonly kind: 'table-changed'; readonly revision: number; readonly result: Uint8Array }
-  /** Instances whose condition has changed. */
+  /** `changed` counts the instances whose condition changed. */
   | { readonly kind: 'judged'; readonly revision: number; readonly changed: number }
-  /** The same; `lastId`: there may be more behind this one; '': there are none. */
+  /** Like 'judged'. More instances may follow `lastId`, unless it is ''. */
   | {
       readonly kind: 'drain-marked';
       readonly revision: number;
@@ -273,8 +271,9 @@ export type CommandResult =
   | Refusal;
 
 /**
- * Refused: no change, no revision. `reason` is one of the closed list of base/errors.ts. The text for people is made in
- * api/refusal.ts, from the facts and the command; below the feature level `refusal-facts` it is kept itself.
+ * A rejected command changes nothing and opens no revision. `reason` comes from the closed list in base/errors.ts.
+ * api/refusal.ts builds the message from the facts and the command. Below the feature level `refusal-facts`, the
+ * message itself is stored.
  */
 export type Refusal = {
   readonly kind: 'refused';
@@ -283,16 +282,16 @@ export type Refusal = {
   readonly field: string;
 } & (RefusalFacts | { readonly message: string });
 
-/** What the command does not say itself. */
+/** The details of a rejection that cannot be derived from the command. */
 export interface RefusalFacts {
   readonly problem: RefusalProblem;
-  /** The number that the state has; 0 where the problem has none. */
+  /** The value found in the state, or 0 if the problem has none. */
   readonly found: number;
-  /** The place in a batch, from 0. */
+  /** Zero-based index in the batch. */
   readonly item: number;
 }
 
-/** What is wrong with a refused command. In brackets: the number that was found. */
+/** Why a command was rejected. Brackets give the meaning of `found`. */
 export type RefusalProblem =
   | 'instance-absent'
   /** [incarnation] */
@@ -301,7 +300,7 @@ export type RefusalProblem =
   | 'instance-ending'
   | 'lease-absent'
   | 'lease-of-session'
-  /** The three of commands that a leader makes itself. */
+  /** This and the next two apply to commands that the leader itself proposes. */
   | 'lease-not-ended'
   /** [term] */
   | 'expiry-of-other-term'
@@ -318,7 +317,7 @@ export type RefusalProblem =
   | 'write-differs'
   | 'request-id-reused'
   | 'request-ids-full'
-  /** Of a table: one revision cannot hold it. No table up to feature level 7 comes that far. */
+  /** A table change does not fit into one revision. Cannot happen up to feature level 7. */
   | 'change-too-large'
   /** [revision of the last change] */
   | 'instance-changed'
@@ -332,13 +331,13 @@ export interface BatchOutcome {
 
 export interface SessionOutcome {
   readonly status: 'registered' | 'replaced' | 'updated' | 'unchanged' | 'deregistered' | 'absent' | 'refused';
-  /** Of the instance that is there now; 0: none. */
+  /** The instance's current incarnation, or 0 if it is absent. */
   readonly incarnation: number;
-  /** Where it was refused: SUPERSEDED or UNKNOWN_INSTANCE. The text is made from this and the operation, not kept. */
+  /** If rejected: SUPERSEDED or UNKNOWN_INSTANCE. The message is derived from this and the operation. */
   readonly reason: RefusalReason | '';
 }
 
-/** Why a command was refused, of the closed list in base/errors.ts. */
+/** Rejection reasons, a subset of the closed list in base/errors.ts. */
 export type RefusalReason =
   | 'ALREADY_REGISTERED'
   | 'SUPERSEDED'
@@ -352,7 +351,7 @@ export type RefusalReason =
   | 'CHANGED_MEANWHILE'
   | 'RIGHTS_CHANGED';
 
-/** Who has made a change, when, from where and why. */
+/** Audit information for a change. */
 export interface ChangeCause extends Pick<Command, 'actor' | 'origin' | 'reason'> {
   /** Unix milliseconds by the leader's clock. */
   readonly wallMs: number;
@@ -366,7 +365,7 @@ export type ChangeEvent = (
       readonly name: InstanceName;
       /** Encoded InstanceView: {spec, meta}. Kept bytes: not to be changed. */
       readonly view: Uint8Array;
-      /** What was there before, for those who must know whether it mattered to them; undefined: nothing. */
+      /** The previous view, if any. Filtered watches need it to tell whether the instance matched before. */
       readonly before: Uint8Array | undefined;
     }
   | {
@@ -376,25 +375,25 @@ export type ChangeEvent = (
       readonly incarnation: number;
       readonly cause: RemovalCause;
       readonly reason: string;
-      /** What was removed. */
+      /** The removed view. */
       readonly before: Uint8Array;
     }
 ) & {
-  /** Only from the history, and only of what changed from the feature level `change-cause` on. */
+  /** Set only on events read from the history, and only from the feature level `change-cause` on. */
   readonly by?: ChangeCause;
 };
 
 export type RemovalCause = 'deregistered' | 'lease-expired' | 'lease-revoked';
 
-/** What one entry did. */
+/** The effects of one entry. */
 export interface ApplyOutcome {
-  /** One a command, in order. */
+  /** One per command, in order. */
   readonly results: readonly CommandResult[];
   /** In order; all events of one revision are next to each other, at most `eventsPerRevisionMax` of them. */
   readonly events: readonly ChangeEvent[];
   /** Leases whose deadline the leader must (re)set or drop. */
   readonly leases: readonly LeaseChange[];
-  /** What streams of sessions must be told. In order. */
+  /** Notifications for session streams, in order. */
   readonly sessions: readonly SessionChange[];
 }
 
@@ -417,39 +416,39 @@ export type LeaseChange =
   | { readonly kind: 'ended'; readonly leaseId: number; readonly remaining: number };
 
 /**
- * These numbers decide what apply makes of the log, so they are part of the replicated state though no record has them:
- * a build with others comes to another state, and is fenced. A changed one needs a feature level
- * (base/feature-levels.ts), and the former number below that level.
+ * These limits affect how the log is applied, so they are implicitly part of the replicated state: a build with other
+ * values diverges and is fenced. Changing one needs a feature level (base/feature-levels.ts), and the old value must
+ * still apply below that level.
  */
 export const stateMachineBounds = {
   eventsPerRevisionMax: 1_000,
-  /** Of the instances that one command takes from an ended lease, or marks as drained; from feature level 8 on. */
+  /** Total size of the instances that one command reaps or marks as drained; from feature level 8 on. */
   revisionBytesMax: 2 * 1024 * 1024,
-  /** Remembered a session; above it nothing can be restored over nothing, since it may be one of those forgotten. */
+  /** Lost instances tracked per session. After an overflow no absent instance can be restored: it may be lost. */
   lostPerSessionMax: 1_000,
   requestIdTtlMs: 60_000,
   requestIdsMax: 1_000_000,
   /** Instances that one `mark-drained` looks at: about 10 ms. */
   markedPerCommandMax: 10_000,
   /**
-   * At most so many request ids are forgotten with one entry, and two more for each of its commands, so that a long
-   * silence before it does not hold up the loop.
+   * An entry expires at most this many request ids, plus two per command, so that the first entry after a long idle
+   * period does not block the event loop.
    */
   requestIdsTrimmedMin: 1_000,
   historyRevisionsMax: 100_000,
   historyBytesMax: 64 * 1024 * 1024,
-  /** With each command at most so many records of the history are forgotten, and two more for each that it added. */
+  /** A command trims at most this many history records, plus two for each that it added. */
   historyTrimmedMin: 8,
   /** Changes that a table remembers, unless it asks for fewer. */
   tableChangesMax: 10_000,
   /** Versions that a key keeps, with the present one and deletions. */
   keyVersionsMax: 10,
-  /** Deleted keys whose versions are kept, and what these may take. */
+  /** Count and size limits for deleted keys whose versions are retained. */
   deletedKeysMax: 1_000,
   deletedKeyBytesMax: 32 * 1024 * 1024,
-  /** Locks that one command takes from an ended lease: each is up to four changes of one revision. */
+  /** Locks that one command releases for an ended lease: each is up to four changes of one revision. */
   locksReleasedMax: 200,
 } as const satisfies Record<string, number>;
 
-/** The same on every member, or their states part: only tests take others. */
+/** Must be equal on all members, or their states diverge. Only tests override them. */
 export type StateMachineBounds = { readonly [Name in keyof typeof stateMachineBounds]: number };

@@ -1,7 +1,7 @@
 import type { Registry, ServiceName, ServiceSummary } from './interfaces.ts';
 
-// Reads the whole state in many turns of the event loop. The state may change between the steps: what is there all the
-// time is met once. `state` is called for each page, since a snapshot may replace the state.
+// Reads the whole state over many turns of the event loop. The state may change between steps; anything that exists
+// throughout is visited exactly once. `state` is called for each page, since a snapshot may replace the state.
 
 /** All services with instances. */
 export function* walkServices(state: () => Registry, pageMax: number): Generator<ServiceSummary, void, undefined> {

@@ -22,7 +22,7 @@ function applyJudge(turn: ApplyTurn, { term, verdicts }: Judge): CommandResult {
     if (view === undefined) continue;
     const meta = metaOf(view);
     if (meta.incarnation !== incarnation || specRevisionOf(meta) !== specRevision) continue;
-    // Another reason for the same failure is not worth an event for each watcher.
+    // A change in the failure reason alone is not worth notifying every watcher.
     if ((storedConditionOf(view)?.failure ?? 0) > 0 === failure > 0) continue;
     replaceCondition(turn, name, view, failure === 0 ? working : { failure, failingSinceMs: turn.wallMs });
     changed += 1;
@@ -36,7 +36,7 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
   const wrong: InstanceName[] = [];
   let seen = 0;
   let lastId = '';
-  // Changes move what the arena holds, so they come afterwards.
+  // Collect first: a change would invalidate the iterator.
   for (const slot of arena?.slots(afterId) ?? []) {
     const name = { namespace, service, id: (arena as ServiceArena).idAt(slot) };
     const view = (arena as ServiceArena).viewAt(slot);
@@ -68,7 +68,7 @@ function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefine
   return Buffer.compare(marked, meant) === 0;
 }
 
-/** The marks of drain and route follow from the tables. */
+/** Rewrites the condition. The drain and route marks are derived from their tables. */
 function replaceCondition(turn: ApplyTurn, name: InstanceName, view: Uint8Array, health?: Health): void {
   const current = metaOf(view);
   const modifyRevision = turn.obtainRevision();

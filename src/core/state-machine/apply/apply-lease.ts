@@ -19,18 +19,18 @@ export const leaseCommands = {
   'raise-lease-ids': applyRaiseIds,
 } as const;
 
-/** A lease that holds nothing yet and stays until it is revoked or expires. */
+/** Grants an empty lease, which lasts until it is revoked or expires. */
 function applyGrant(turn: ApplyTurn, { ttlMs }: Body<'grant-lease'>): CommandResult {
   const leaseId = turn.grantLease(ttlMs, false);
   return { kind: 'lease-granted', revision: turn.revision, leaseId, ttlMs };
 }
 
-/** Ids only rise: one that is reached already is passed over. */
+/** Lease ids only increase, so a lower id is ignored. */
 function applyRaiseIds(turn: ApplyTurn, { leaseId }: Body<'raise-lease-ids'>): CommandResult {
   return { kind: 'lease-ids-raised', revision: turn.revision, leaseId: turn.raiseLeaseIds(leaseId) };
 }
 
-/** Ends a lease at the caller's wish. One that has ended before does not exist for the caller. */
+/** Revokes a lease. A lease that has already ended is reported as not existing. */
 function applyRevoke(turn: ApplyTurn, { leaseId }: Body<'revoke-lease'>, reason: string): CommandResult {
   if (!turn.leases.isLive(leaseId)) {
     const remaining = turn.leases.info(leaseId)?.instances ?? 0;
@@ -39,7 +39,7 @@ function applyRevoke(turn: ApplyTurn, { leaseId }: Body<'revoke-lease'>, reason:
   return endLease(turn, leaseId, 'revoked', reason);
 }
 
-/** Ends a lease whose time has run out, as the leader of this very term saw it, unless it was restarted since. */
+/** Expires a lease, provided that this term's leader saw it time out and it has not been restarted since. */
 function applyExpire(turn: ApplyTurn, body: Body<'expire-lease'>, reason: string): CommandResult {
   const { leaseId } = body;
   const info = turn.leases.info(leaseId);
@@ -68,8 +68,8 @@ function applyReap(turn: ApplyTurn, { leaseId }: Body<'reap-lease'>): CommandRes
 }
 
 /**
- * Marks the lease first: from then on nothing can be attached to it, however long its instances take. Where it is a
- * session's, that ends with it.
+ * Marks the lease as ended first, so that nothing can attach to it while its instances are being removed. Also ends its
+ * session, if any.
  */
 export function endLease(turn: ApplyTurn, leaseId: number, end: LeaseEnd, reason: string): CommandResult {
   const instances = turn.leases.info(leaseId)?.instances ?? 0;

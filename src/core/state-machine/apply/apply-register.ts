@@ -6,7 +6,7 @@ import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
 type Register = Extract<CommandBody, { kind: 'register' | 'register-chosen' }>;
 type BatchRegister = Extract<CommandBody, { kind: 'batch-register' }>;
 
-/** What a registration may be conditional on. */
+/** Preconditions of a registration. */
 type Conditions = Pick<BatchItem, 'ifAbsent' | 'ifIncarnation'>;
 
 export const registerCommands = {
@@ -16,8 +16,8 @@ export const registerCommands = {
 } as const;
 
 /**
- * Registers over nothing, or takes over whatever is there: an explicit start. Only the conditions `ifAbsent` and
- * `ifIncarnation` and a lease that is not live refuse it.
+ * Registers an instance, replacing any existing one. Rejected only if `ifAbsent` or `ifIncarnation` fails, or the lease
+ * is not live.
  */
 function applyRegister(turn: ApplyTurn, body: Register): CommandResult {
   const { name, lifetime } = body;
@@ -35,8 +35,8 @@ function applyRegister(turn: ApplyTurn, body: Register): CommandResult {
 }
 
 /**
- * Registers all items at one revision, on one lease, or none of them: the first that is refused refuses all. No
- * revision is opened where each is kept as it is.
+ * Registers all items atomically, in one revision and on one lease. One rejected item rejects the batch. Opens no
+ * revision if every item is unchanged.
  */
 function applyBatchRegister(turn: ApplyTurn, { lifetime, items }: BatchRegister): CommandResult {
   const kept = new Set<BatchItem>();
@@ -62,7 +62,7 @@ function applyBatchRegister(turn: ApplyTurn, { lifetime, items }: BatchRegister)
   return { kind: 'batch-registered', revision: turn.revision, leaseId, ttlMs, items: outcomes };
 }
 
-/** A new incarnation at the open revision, on this lease (0: none); whoever had the id before has it no more. */
+/** Creates an incarnation at the open revision on the given lease (0: none). The previous owner loses the id. */
 export function startInstance(
   turn: ApplyTurn,
   name: InstanceName,
@@ -85,17 +85,17 @@ export function startInstance(
   if (leaseId !== 0) turn.leases.attach(leaseId, arena, name.id);
   if (formerLeaseId === 0) return;
   turn.instanceLost(formerLeaseId, name, revision);
-  // An implicit lease goes with its last instance, and so does one that has ended and waits to be reaped.
+  // An implicit lease, or an ended one that awaits reaping, is deleted with its last instance.
   if (turn.leases.detach(formerLeaseId, arena, name.id)) turn.leaseEnded(formerLeaseId, 0);
 }
 
-/** Keeps a persistent instance with this very spec where the item asks for it. */
+/** Whether `keepEqual` applies: the instance is persistent and its spec is identical. */
 function isKept(item: BatchItem, lifetime: Lifetime, view: Uint8Array, current: InstanceMeta): boolean {
   if (!item.keepEqual || lifetime.kind !== 'persistent' || current.leaseId !== 0) return false;
   return Buffer.compare(specOf(view), item.spec) === 0;
 }
 
-/** @param path Of the item in the request, with a dot at its end. */
+/** @param path The item's field path in the request, with a trailing dot. */
 function refusalOf(
   turn: ApplyTurn,
   { ifAbsent, ifIncarnation }: Conditions,
@@ -113,7 +113,7 @@ function refusalOf(
   return turn.refuse('SUPERSEDED', `${path}if_incarnation`, 'instance-there', incarnation, item);
 }
 
-/** The lease of a session takes only what comes through the session. */
+/** A session's lease accepts registrations only through that session. */
 function leaseRefusal(turn: ApplyTurn, lifetime: Lifetime): Refusal | undefined {
   if (lifetime.kind !== 'lease') return undefined;
   const { leaseId } = lifetime;
@@ -121,7 +121,7 @@ function leaseRefusal(turn: ApplyTurn, lifetime: Lifetime): Refusal | undefined 
   return turn.leases.isLive(leaseId) ? undefined : turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-absent');
 }
 
-/** The lease of the new incarnations, its deadline started; 0 for none. */
+/** Grants or restarts the lease for the new incarnations. Returns its id, or 0 if they are persistent. */
 function takeLease(turn: ApplyTurn, lifetime: Lifetime): number {
   switch (lifetime.kind) {
     case 'ttl':

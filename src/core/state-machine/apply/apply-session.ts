@@ -22,7 +22,7 @@ export const sessionCommands = {
   'close-session': applyCloseSession,
 } as const;
 
-/** A lease with a record of what its owner writes. */
+/** Opens a session: a lease plus a record of its owner's writes. */
 function applyOpenSession(turn: ApplyTurn, { ttlMs }: Extract<CommandBody, { kind: 'open-session' }>): CommandResult {
   const sessionId = turn.grantLease(ttlMs, false);
   turn.sessions.open(sessionId);
@@ -30,8 +30,8 @@ function applyOpenSession(turn: ApplyTurn, { ttlMs }: Extract<CommandBody, { kin
 }
 
 /**
- * A new stream goes on with the session: earlier ones can change nothing any more, and the time to live runs anew. The
- * client counts its streams, so the present one again is a repeat, and a lower one came late.
+ * Resumes the session on a new stream, which fences earlier streams and restarts the TTL. The client numbers its
+ * streams, so the current number is a retry and a lower one is stale.
  */
 function applyAttachSession(turn: ApplyTurn, body: Attach): CommandResult {
   const { sessionId, attachment } = body;
@@ -49,8 +49,8 @@ function applyAttachSession(turn: ApplyTurn, body: Attach): CommandResult {
 }
 
 /**
- * Applies the next write of a session, all operations at one revision; one that is refused does not hold up the others.
- * The last write again is answered with its first result, so that a write whose answer was lost applies once.
+ * Applies a session's next write in one revision. A rejected operation does not affect the others. A retry of the last
+ * write returns the stored result, so a write whose response was lost is applied only once.
  */
 function applyWriteSession(turn: ApplyTurn, body: Write): CommandResult {
   const { sessionId, sequence } = body;
@@ -67,7 +67,7 @@ function applyWriteSession(turn: ApplyTurn, body: Write): CommandResult {
   return result;
 }
 
-/** What the write answered the first time; what cannot be that write is refused, and changes nothing. */
+/** Returns the stored result for a retry. Rejects a write with a different number of operations. */
 function repeated(turn: ApplyTurn, { operations }: Write, record: SessionRecord): CommandResult {
   const result = decodeResult(record.result);
   assert(result.kind === 'session-written', 'result of another kind kept for a session');
@@ -75,7 +75,7 @@ function repeated(turn: ApplyTurn, { operations }: Write, record: SessionRecord)
   return turn.refuse('REQUEST_ID_REUSED', 'write.sequence', 'write-differs', result.outcomes.length);
 }
 
-/** Ends the session as its owner wishes, and removes what it holds. */
+/** Closes the session at its owner's request and removes its instances. */
 function applyCloseSession(turn: ApplyTurn, body: Close, reason: string): CommandResult {
   const record = turn.sessions.get(body.sessionId);
   if (record === undefined) return unknownSession(turn);
@@ -99,7 +99,7 @@ function applyOperation(turn: ApplyTurn, sessionId: number, operation: SessionOp
   }
 }
 
-/** A new incarnation over whatever is there. */
+/** Creates a new incarnation, replacing any existing instance. */
 function start(
   turn: ApplyTurn,
   sessionId: number,
@@ -113,8 +113,8 @@ function start(
 }
 
 /**
- * What a process does by itself after its session before this one has ended. It takes nothing from anybody: what this
- * session lost stays lost, until somebody starts it.
+ * Handles a client's automatic re-registration after its previous session ended. It never displaces another owner: an
+ * instance that this session lost stays lost until it is explicitly registered.
  */
 function restore(
   turn: ApplyTurn,
@@ -126,7 +126,7 @@ function restore(
   const current = view === undefined ? undefined : metaOf(view);
   const isLost = turn.sessions.hasLost(sessionId, name);
   if (view === undefined || current === undefined) {
-    // With more lost than is remembered, this may be one of those forgotten.
+    // If the list of lost instances overflowed, this instance may be missing from it.
     const mayBeLost = isLost || turn.sessions.get(sessionId)?.moreLost === true;
     return mayBeLost ? refused('SUPERSEDED', undefined) : start(turn, sessionId, operation, undefined);
   }

@@ -29,7 +29,7 @@ import type {
 } from '../types.ts';
 import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
 
-/** The counters that apply moves. */
+/** The counters that apply advances. */
 export interface Counters {
   revision: number;
   replicatedTimeMs: number;
@@ -54,7 +54,7 @@ export interface StateParts {
 
 const writer = new WireWriter();
 
-/** The application of one entry: its stamps, the state it changes, and what comes out. */
+/** Context for applying one entry: its timestamps, the state that it changes, and its outputs. */
 export class ApplyTurn {
   readonly bounds: StateMachineBounds;
   readonly catalog: Catalog;
@@ -72,7 +72,7 @@ export class ApplyTurn {
   readonly #leaseChanges: LeaseChange[] = [];
   readonly #sessionChanges: SessionChange[] = [];
   #command: Command | undefined;
-  /** Who makes the changes of the present command; undefined below its feature level. */
+  /** Author of the current command's changes. Undefined below the feature level `change-cause`. */
   #cause: ChangeCause | undefined;
   /** Events of the revision opened by the present command; -1: it has opened none. */
   #eventsOpen = -1;
@@ -90,12 +90,11 @@ export class ApplyTurn {
     this.wallMs = wallMs;
   }
 
-  /** Who has sent the present command, from where and why. */
+  /** Sender, origin and reason of the current command. */
   get author(): Pick<Command, 'actor' | 'origin' | 'reason'> {
     return must(this.#command, 'a command');
   }
 
-  /** The revision reached. */
   get revision(): number {
     return this.#counters.revision;
   }
@@ -129,7 +128,7 @@ export class ApplyTurn {
     this.#results.push(result);
   }
 
-  /** The next revision, for a command that is certain to change an instance; once a command. */
+  /** Opens the next revision. Call at most once per command, and only if an instance will change. */
   openRevision(): number {
     assert(this.#eventsOpen < 0, 'two revisions in one command');
     this.#eventsOpen = 0;
@@ -142,7 +141,7 @@ export class ApplyTurn {
     return this.#eventsOpen < 0 ? this.openRevision() : this.revision;
   }
 
-  /** As many of these instances as one revision takes, but at least one. */
+  /** Returns as many of these instances as fit into one revision, but at least one. */
   fitting(names: readonly InstanceName[]): readonly InstanceName[] {
     if (!this.allows('revision-bytes')) return names;
     let bytes = 0;
@@ -161,19 +160,18 @@ export class ApplyTurn {
     return this.leases.isLive(leaseId);
   }
 
-  /** Records of another table have changed, so many times. How many one revision takes, the table checks before. */
+  /** Counts changes to table records. The table has already checked that they fit into one revision. */
   changeRecords(changes: number): void {
     this.#history.pass(this.obtainRevision());
     this.#eventsOpen += changes;
   }
 
-  /** Of the instance that is there. */
   metaOf(name: InstanceName): InstanceMeta | undefined {
     const view = this.catalog.view(name);
     return view === undefined ? undefined : metaOf(view);
   }
 
-  /** @param health As the last check found it; a new incarnation was not checked yet. */
+  /** @param health The last check result. A new incarnation has not been checked yet. */
   putInstance(name: InstanceName, spec: Uint8Array, meta: InstanceMeta, health: Health = working): ServiceArena {
     this.#countEvent();
     assert(meta.modifyRevision === this.revision, 'put at another revision');
@@ -187,16 +185,13 @@ export class ApplyTurn {
     return this.catalog.put(name, view, kept, this.revision);
   }
 
-  /**
-   * Another spec for the same incarnation, at the open revision. A failure stays: the next check says whether the new
-   * spec works better.
-   */
+  /** Replaces the spec at the open revision and keeps the incarnation. A failure remains until the next check. */
   replaceSpec(name: InstanceName, spec: Uint8Array, view: Uint8Array): void {
     const meta = { ...metaOf(view), modifyRevision: this.revision, modifyTimeMs: this.wallMs, specRevision: 0 };
     this.putInstance(name, spec, meta, storedConditionOf(view));
   }
 
-  /** Removes an instance that is there and takes it off its lease; true where that lease is gone with it. */
+  /** Removes an existing instance and detaches it from its lease. Returns true if that deletes the lease. */
   removeInstance(name: InstanceName, cause: RemovalCause, reason: string): boolean {
     this.#countEvent();
     const arena = this.catalog.service(name.namespace, name.service);
@@ -205,7 +200,7 @@ export class ApplyTurn {
     const { incarnation, leaseId } = metaOf(view);
     const before = this.#history.delete({ revision: this.revision, name, cause, reason, before: view }, this.#cause);
     this.#events.push({ kind: 'delete', revision: this.revision, name, incarnation, cause, reason, before });
-    // A lease finds its instances in their arenas.
+    // Detach first: a lease looks up its instances in their arenas.
     const isLeaseGone = leaseId !== 0 && this.leases.detach(leaseId, arena, name.id);
     this.catalog.remove(name, this.revision);
     return isLeaseGone;
@@ -220,13 +215,13 @@ export class ApplyTurn {
     return leaseId;
   }
 
-  /** The next lease has at least this id; returns the one that it will have. */
+  /** Raises the next lease id to at least `leaseId`, and returns it. */
   raiseLeaseIds(leaseId: number): number {
     if (leaseId > this.#counters.nextLeaseId) this.#counters.nextLeaseId = leaseId;
     return this.#counters.nextLeaseId;
   }
 
-  /** Raises the epoch of a live lease, which voids expiries on their way; its deadline starts anew. */
+  /** Restarts a live lease's deadline and increments its epoch, which invalidates in-flight expiries. */
   restartLease(leaseId: number): void {
     const epoch = this.leases.raiseEpoch(leaseId);
     const info = this.leases.info(leaseId);
@@ -244,9 +239,9 @@ export class ApplyTurn {
   }
 
   /**
-   * Where the lease is a session's: it has lost an instance by what another did, and must be told.
+   * If the lease belongs to a session, notifies it that another client replaced or removed its instance.
    *
-   * @param incarnation That took over; 0: it was deregistered.
+   * @param incarnation The replacing incarnation, or 0 if the instance was deregistered.
    */
   instanceLost(leaseId: number, name: InstanceName, incarnation: number): void {
     if (!this.sessions.has(leaseId)) return;
@@ -257,7 +252,7 @@ export class ApplyTurn {
     });
   }
 
-  /** What `found` and `item` are: see RefusalFacts. */
+  /** Builds a rejection. See RefusalFacts for `found` and `item`. */
   refuse(reason: RefusalReason, field: string, problem: RefusalProblem, found = 0, item = 0): Refusal {
     assert(this.#eventsOpen < 0, 'refused after a change');
     const head = { kind: 'refused', revision: this.revision, reason, field } as const;
@@ -266,7 +261,7 @@ export class ApplyTurn {
     return { ...head, message: refusalTextV1(must(this.#command, 'refused command').body, facts) };
   }
 
-  /** What nobody in particular has opened belongs to nobody. */
+  /** Leases of anonymous callers have no owner. */
   #owner(): string {
     const { actor = 'anonymous' } = this.#command ?? {};
     const isOwned = actor !== 'anonymous' && this.allows('lease-owner');

@@ -21,7 +21,7 @@ function applyUpdate(turn: ApplyTurn, body: Update): CommandResult {
   const current = metaOf(view);
   if (current.incarnation !== incarnation) return superseded(turn, current.incarnation);
   if (isEnding(turn, current)) return turn.refuse('UNKNOWN_INSTANCE', 'instance.id', 'instance-ending');
-  // A check or a drain may have changed its condition since: that is no reason to refuse another spec.
+  // A check or drain may have changed the condition since, which is no reason to reject the update.
   if (body.kind === 'update-at' && !isSpecOf(body.modifyRevision, current)) {
     return turn.refuse('CHANGED_MEANWHILE', 'if_modify_revision', 'instance-changed', current.modifyRevision);
   }
@@ -29,12 +29,12 @@ function applyUpdate(turn: ApplyTurn, body: Update): CommandResult {
   return replaceSpec(turn, name, spec, view);
 }
 
-/** Whether somebody who saw the instance at this revision knows its present spec. */
+/** Whether the instance already had its current spec at this revision. */
 export function isSpecOf(revision: number, meta: InstanceMeta): boolean {
   return revision >= specRevisionOf(meta) && revision <= meta.modifyRevision;
 }
 
-/** Changes what an instance says of itself, and leaves everything else as it is. */
+/** Changes only the status that the instance reports. */
 function applySetStatus(turn: ApplyTurn, { name, incarnation, status }: SetStatus): CommandResult {
   const view = turn.catalog.view(name);
   if (view === undefined) return turn.refuse('UNKNOWN_INSTANCE', 'key.id', 'instance-absent');
@@ -52,7 +52,7 @@ function replaceSpec(turn: ApplyTurn, name: InstanceName, spec: Uint8Array, view
   return { kind: 'updated', revision, changed: true };
 }
 
-/** The end of its lease has removed the instance already, though the removal of many takes several revisions. */
+/** An instance counts as removed once its lease has ended, although reaping may take several revisions. */
 function isEnding(turn: ApplyTurn, { leaseId }: InstanceMeta): boolean {
   return leaseId !== 0 && !turn.leases.isLive(leaseId);
 }

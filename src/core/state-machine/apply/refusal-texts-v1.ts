@@ -1,16 +1,16 @@
 /*
  * FROZEN: never change a character of these texts, not even a wrong one.
  *
- * Below the feature level `refusal-facts` the text of a refusal is kept with the result of its request id, so it is
- * part of the replicated state. A member that words one otherwise comes to another state hash than the released builds
- * beside it, and is fenced. To word a text better, change src/registry/api/refusal.ts. A problem that is added later has no text
- * here: it needs a feature level above this one.
+ * Below the feature level `refusal-facts`, a rejection's message is stored with the result for its request id, so it is
+ * replicated state. A member with different wording would compute a different state hash than released builds, and be
+ * fenced. To improve a message, change src/registry/api/refusal.ts. New problems get no text here: they need a higher
+ * feature level.
  */
 import { assert, InvariantError } from '../../../base/assert.ts';
 import { instanceIn, leaseIn, sessionIn } from './refused-command.ts';
 import type { CommandBody, RefusalFacts } from '../types.ts';
 
-/** @param body The command that was refused. */
+/** @param body The rejected command. */
 export function refusalTextV1(body: CommandBody, { problem, found, item }: RefusalFacts): string {
   switch (problem) {
     case 'instance-absent':

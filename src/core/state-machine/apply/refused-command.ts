@@ -2,11 +2,11 @@ import { assert } from '../../../base/assert.ts';
 import type { CommandBody, InstanceName } from '../types.ts';
 
 /*
- * What a refused command is about, for the texts that are made from it and the facts of its refusal. Each throws
- * InvariantError where the command names none.
+ * Extracts the subject of a rejected command for its error message. Each function throws InvariantError if the command
+ * has no such subject.
  */
 
-/** @param item The place in a batch. */
+/** @param item Index in the batch. */
 export function instanceIn(body: CommandBody, item: number): InstanceName {
   const named = 'items' in body ? body.items[item] : body;
   assert(named !== undefined && 'name' in named, () => `${body.kind} refused for its instance ${item}`);

@@ -1,12 +1,12 @@
 /*
- * Commands as they stand in the log. Every field is always written, in this order, numbers as varints, texts and bytes
- * with their length before them; so equal commands have equal bytes, and a missing or further byte is seen.
+ * The log encoding of commands. Every field is always written, in this order, numbers as varints, texts and bytes
+ * with a length prefix. Equal commands therefore have equal bytes, and missing or trailing bytes are detected.
  *
  *   batch    = format wallMs elapsedMs count {length command}
  *   command  = 1 requestId origin reason identity
  *            | 2 requestId origin reason namespace service id spec identity   (register-chosen)
  *            | 3 allowedAt command                                            (one of the two above)
- *   identity = actor kind body           (what a repeat of a request must have in common with the first)
+ *   identity = actor kind body           (must be identical in a retry)
  *   register = namespace service id spec lifetime ifAbsent ifIncarnation
  *   lifetime = 0 ttlMs | 1 leaseId | 2
  *   update   = namespace service id spec incarnation; update-at = update modifyRevision
@@ -36,9 +36,9 @@ import type { Command, CommandBody, CommandKind } from '../types.ts';
 
 const batchFormat = 1;
 const commandFormat = 1;
-/** What a member has chosen stands before the identity. */
+/** In this format, the fields chosen by the member precede the identity. */
 const commandFormatOfChosen = 2;
-/** The revision of the rules that allowed it stands before the command. */
+/** In this format, the command is prefixed by the revision of the access rules that allowed it. */
 const commandFormatOfAllowed = 3;
 const kinds = Object.keys(bodyShapes) as CommandKind[];
 const actorShape = shortText(commandBounds.actorBytesMax, 'actor');
@@ -48,19 +48,19 @@ const reasonShape = shortText(commandBounds.reasonBytesMax, 'reason');
 // Reset before each use: a broken invariant may have left half a message in it.
 const writer = new WireWriter();
 
-/** What one entry of the log holds. */
+/** The content of one log entry. */
 export interface Batch {
-  /** Wall time of the proposer, Unix milliseconds: shown, decides nothing. */
+  /** The proposer's wall time in Unix ms, for display only. */
   readonly wallMs: number;
   /** Milliseconds of the proposer's monotonic clock since its previous batch; 0 for the first of a leader. */
   readonly elapsedMs: number;
-  /** Each as `encodeCommand` gave it. */
+  /** Outputs of `encodeCommand`. */
   readonly commands: readonly Uint8Array[];
 }
 
 export interface DecodedCommand {
   readonly command: Command;
-  /** The bytes that a repeat of a request has in common with the first. Shares the memory of the input. */
+  /** The bytes that must be identical in a retry. Shares the input's memory. */
   readonly identity: Uint8Array;
 }
 
@@ -92,7 +92,7 @@ export function decodeBatch(bytes: Uint8Array): DecodedBatch {
   });
 }
 
-/** Throws InvariantError where the command breaks a relation that apply relies on. */
+/** Throws InvariantError if the command violates a constraint that apply relies on. */
 export function encodeCommand(command: Command): Uint8Array {
   const { actor, allowedAt, body, origin, reason, requestId } = command;
   assertRequestId(requestId);

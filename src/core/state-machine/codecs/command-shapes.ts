@@ -17,8 +17,8 @@ import { type CommandBody, type CommandKind, stateMachineBounds } from '../types
 import type { BatchItem, InstanceChange, InstanceName, Lifetime, SessionOperation } from '../types.ts';
 
 /**
- * Relations that a command keeps; the API refuses what breaks them before it becomes one. A member halts at a command
- * beyond its bounds, so a changed one needs a feature level, like those of `stateMachineBounds`.
+ * Limits on commands. The API rejects requests that exceed them. A member halts on a command beyond them, so changing
+ * one needs a feature level, as for `stateMachineBounds`.
  */
 export const commandBounds = {
   actorBytesMax: 256,
@@ -26,13 +26,13 @@ export const commandBounds = {
   reasonBytesMax: 256,
   specBytesMax: 1024 * 1024,
   ttlMsMax: 86_400_000,
-  /** Items of a batch, operations of one write of a session: each may be an event of the one revision. */
+  /** Items per batch, or operations per session write. Each may produce an event in the same revision. */
   itemsMax: stateMachineBounds.eventsPerRevisionMax,
 } as const;
 
 type Fields<Kind extends CommandKind> = Omit<Extract<CommandBody, { readonly kind: Kind }>, 'kind'>;
 
-/** @param what For the error. */
+/** @param what Field name for the error message. */
 export function shortText(bytesMax: number, what: string): Shape<string> {
   return checked(text, (value) => {
     // No text has fewer UTF-8 bytes than code units, nor more than three times as many.
@@ -90,10 +90,10 @@ const instanceChange = variant<InstanceChange>('change of an instance', {
   verify: fields(expected),
 });
 
-/** What a member has chosen of a registration. */
+/** The fields of a registration that the member chose. */
 export const chosenShape = fields<Pick<BatchItem, 'name' | 'spec'>>({ name, spec });
 
-/** Of the body of each command. The place in the list is the number on disk: append only. */
+/** The body of each command. The position in this list is stored on disk: append only. */
 export const bodyShapes: { readonly [Kind in CommandKind]: Shape<Omit<Fields<Kind>, ChosenField<Kind>>> } = {
   register: fields({ name, spec, lifetime, ...conditions }),
   update: fields({ name, spec, incarnation: above0('incarnation') }),
@@ -117,5 +117,5 @@ export const bodyShapes: { readonly [Kind in CommandKind]: Shape<Omit<Fields<Kin
   'change-instances': fields({ items: distinct(instanceChange) }),
 };
 
-/** These stand before the identity of the command. */
+/** Fields that are encoded before the command's identity. */
 type ChosenField<Kind> = Kind extends 'register-chosen' ? 'name' | 'spec' : never;

@@ -1,17 +1,17 @@
 /*
- * The InstanceCondition of rollcall/v1/instance.proto: what the members and operators say of an instance. It is stored
- * with the instance, and only if something speaks against a call.
+ * The InstanceCondition of rollcall/v1/instance.proto: an instance's check failure and drain. It is stored with the
+ * instance, but only if one of the two is present.
  */
 import { assert } from '../../../base/assert.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 
-/** What a drain covers. The value is the id, version or zone as registered. */
+/** Selects the instances to drain. The value is the id, version or zone as registered. */
 export type DrainSelector =
   | { readonly kind: 'id' | 'version' | 'zone'; readonly value: string }
   | { readonly kind: 'all'; readonly value: '' };
 
-/** As an operator has ordered it. Times in Unix milliseconds by the leader's clock: shown, decide nothing. */
+/** A drain requested by an operator. Times are Unix ms on the leader's clock, for display only. */
 export interface Drain {
   readonly selector: DrainSelector;
   readonly reason: string;
@@ -21,7 +21,7 @@ export interface Drain {
   readonly expiresMs: number;
 }
 
-/** Why the check of an instance fails, as rollcall.v1.CheckFailure numbers it; 0: it does not. */
+/** The check result. `failure` is a rollcall.v1.CheckFailure value, or 0 if the check is not failing. */
 export interface Health {
   readonly failure: number;
   readonly failingSinceMs: number;
@@ -31,18 +31,18 @@ export interface InstanceCondition extends Health {
   readonly drain: Drain | undefined;
 }
 
-/** The same with the drain as it is stored. */
+/** An InstanceCondition whose drain is still encoded. */
 export interface StoredCondition extends Health {
   readonly drain: Uint8Array | undefined;
 }
 
 export const working: Health = { failure: 0, failingSinceMs: 0 };
 
-/** In the order of the fields of rollcall.v1.DrainSelector. The place is also a number on disk: append only. */
+/** In the order of the fields of rollcall.v1.DrainSelector. The index is stored on disk: append only. */
 export const selectorKinds = ['id', 'version', 'zone', 'all'] as const satisfies readonly DrainSelector['kind'][];
 const writer = new WireWriter();
 
-/** Writes the condition as this field, unless nothing speaks against a call. */
+/** Writes the condition to `field`, unless it is empty. */
 export function writeCondition(to: WireWriter, field: number, condition: StoredCondition): void {
   const { drain, failingSinceMs, failure } = condition;
   if (failure === 0 && drain === undefined) return;
@@ -70,15 +70,17 @@ export function readCondition(reader: WireReader): StoredCondition {
 export function checkCondition(bytes: Uint8Array): void {
   const condition = readCondition(new WireReader(bytes));
   const { drain, failingSinceMs, failure } = condition;
-  assert(failure > 0 || (drain !== undefined && failingSinceMs === 0), 'instance condition: nothing speaks against it');
+  assert(
+    failure > 0 || (drain !== undefined && failingSinceMs === 0),
+    'instance condition: neither failing nor drained',
+  );
   const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
-  if (drain !== undefined)
-    assert(isSame(encodeDrain(decodeDrain(drain)), drain), 'drain: not as this version writes it');
+  if (drain !== undefined) assert(isSame(encodeDrain(decodeDrain(drain)), drain), 'drain: non-canonical encoding');
   writer.reset();
   writeCondition(writer, 1, condition);
   const reader = new WireReader(writer.finish());
   reader.next();
-  assert(isSame(reader.bytes(), bytes), 'instance condition: not as this version writes it');
+  assert(isSame(reader.bytes(), bytes), 'instance condition: non-canonical encoding');
 }
 
 /** As rollcall.v1.Drain. */
@@ -104,15 +106,15 @@ export function decodeDrain(bytes: Uint8Array): Drain {
       expiresMs = reader.uint();
     }
   }
-  assert(selector !== undefined, 'a drain of nothing');
+  assert(selector !== undefined, 'drain without a selector');
   return { selector, reason, identity, timeMs, expiresMs };
 }
 
 function readSelector(reader: WireReader): DrainSelector {
-  assert(reader.next(), 'a selector of nothing');
+  assert(reader.next(), 'empty drain selector');
   const kind = selectorKinds[reader.field - 1];
   assert(kind !== undefined, () => `selector: unknown field ${reader.field}`);
   if (kind !== 'all') return { kind, value: reader.string() };
-  assert(reader.bool(), 'a selector of nothing');
+  assert(reader.bool(), 'empty drain selector');
   return { kind, value: '' };
 }

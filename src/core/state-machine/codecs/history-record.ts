@@ -17,7 +17,7 @@ import { metaOf } from './view-codec.ts';
 const historyFormat = 1;
 /** This format has the author of the change after the name. */
 const historyFormatOfCause = 2;
-/** The place in a list is the number on disk: append only. */
+/** List indexes are stored on disk: append only. */
 const kinds = ['put', 'delete'] as const;
 export const causes = ['deregistered', 'lease-expired', 'lease-revoked'] as const satisfies readonly RemovalCause[];
 

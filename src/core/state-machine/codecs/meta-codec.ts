@@ -12,13 +12,13 @@ export interface MetaRecord {
   /** Lease ids are never reused. */
   readonly nextLeaseId: number;
   readonly nextRequestSequence: number;
-  /** Of what the cluster writes. */
+  /** Determines which formats the cluster writes. */
   readonly featureLevel: number;
   /** Undefined: the cluster began empty. */
   readonly restored: Restored | undefined;
 }
 
-/** What a new cluster begins with, and what an empty store stands for. */
+/** The counters of a new cluster or an empty store. */
 export const initialMeta: MetaRecord = {
   revision: 0,
   replicatedTimeMs: 0,
@@ -31,8 +31,8 @@ export const initialMeta: MetaRecord = {
 /*
  *   record = 1 counters | 2 featureLevel counters | 3 featureLevel counters restored
  *
- * At the first level it is as the first release wrote it. From 2 on the level comes first, in every format to come: who
- * cannot read the rest must still be able to say why.
+ * Format 1 is that of the first release. All later formats must begin with the feature level, so that a build that
+ * cannot read the rest can still report why.
  */
 const metaFormat = 1;
 const metaFormatOfLevels = 2;
@@ -50,7 +50,7 @@ export function encodeMeta(meta: MetaRecord): Uint8Array {
   return writer.finish();
 }
 
-/** @param accept Told the feature level before the rest is read, which may be of a version that this one is not. */
+/** @param accept Called with the feature level before decoding the rest, which may be in an unknown format. */
 export function decodeMeta(bytes: Uint8Array, accept: (featureLevel: number) => void = () => undefined): MetaRecord {
   return decodeStrictly('meta record', bytes, (reader) => {
     const format = reader.byte();

@@ -1,5 +1,5 @@
 /*
- * Results as they are kept for repeats and handed from the leader to the member that was called. Positional like the
+ * Results as stored for retries and forwarded from the leader to the member that was called. Positional like the
  * commands: format kind revision, then the fields of the kind in the order below.
  *
  *   batch-registered = leaseId ttlMs count {status incarnation}
@@ -24,7 +24,7 @@ import { stateMachineBounds } from '../types.ts';
 import type { BatchOutcome, CommandResult, Refusal, RefusalProblem, RefusalReason, SessionOutcome } from '../types.ts';
 
 const resultFormat = 1;
-/** The place in a list is the number on disk: append only. */
+/** List indexes are stored on disk: append only. */
 const kinds = [
   'registered',
   'updated',
@@ -89,7 +89,7 @@ const sessionStatuses = [
 // Reset before each use: a broken invariant may have left half a message in it.
 const writer = new WireWriter();
 
-/** Throws InvariantError where a number is none that a result can hold. */
+/** Throws InvariantError if a number is out of range. */
 export function encodeResult(result: CommandResult): Uint8Array {
   writer.reset();
   const kind = 'problem' in result ? 'refused-by-facts' : result.kind;

@@ -1,7 +1,7 @@
 /*
- * The InstanceView of rollcall/v1/instance.proto, put together from the client's bytes and our own: field 1 (spec)
- * first, field 2 (meta) behind it, both always present; then field 3 (condition), if something speaks against a call;
- * then field 4 (route), if its service has a route. This is what is stored, hashed, answered and sent to watchers.
+ * The InstanceView of rollcall/v1/instance.proto, assembled from the client's bytes and the server's. Fields 1 (spec)
+ * and 2 (meta) always come first, then field 3 (condition) if the instance is failing or drained, and field 4 (route)
+ * if its service has a route. The same bytes are stored, hashed, returned to clients and sent to watchers.
  */
 import { assert } from '../../../base/assert.ts';
 import { bool, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
@@ -27,7 +27,7 @@ export interface InstanceMeta {
   readonly modifyTimeMs: number;
   /** 0: persistent. */
   readonly leaseId: number;
-  /** Of the last change of the spec; 0: `modifyRevision`. */
+  /** Revision of the last spec change. 0 means `modifyRevision`. */
   readonly specRevision: number;
 }
 
@@ -35,7 +35,7 @@ const specField = 1;
 const metaField = 2;
 const conditionField = 3;
 const routeField = 4;
-/** Of the spec. */
+/** Field numbers within the spec. */
 const versionField = 5;
 const localityField = 9;
 const statusField = 10;
@@ -76,7 +76,7 @@ export function specOf(view: Uint8Array): Uint8Array {
   return reader.bytes();
 }
 
-/** What an instance says of itself; one that says nothing is up. */
+/** Returns the status that the instance reports. The default is up. */
 export function statusOf(spec: Uint8Array): number {
   const reader = new WireReader(spec);
   while (reader.next()) {
@@ -118,13 +118,13 @@ export function withStatus(spec: Uint8Array, status: number): Uint8Array {
   for (let at = 0; reader.next(); at = reader.offset) {
     reader.skip();
     if (reader.field === statusField) [start, end] = [at, reader.offset];
-    // Where it was left out it comes in order, as a client writes it.
+    // If the field is absent, insert it in field order, as a client would.
     else if (reader.field > statusField && end === spec.length) start = end = at;
   }
   return specWriter.raw(spec.subarray(0, start)).uint(statusField, status).raw(spec.subarray(end)).finish();
 }
 
-/** The same view in a cluster whose leases have other ids. */
+/** Remaps the view's lease id for a restored cluster. */
 export function withLease(view: Uint8Array, leaseIdOf: (former: number) => number): Uint8Array {
   const meta = metaOf(view);
   if (meta.leaseId === 0) return view;
@@ -142,12 +142,12 @@ export function metaOf(view: Uint8Array): InstanceMeta {
   return readMeta(reader.message(), false);
 }
 
-/** The revision at which the spec became what it is. */
+/** The revision of the last spec change. */
 export function specRevisionOf({ specRevision, modifyRevision }: InstanceMeta): number {
   return specRevision === 0 ? modifyRevision : specRevision;
 }
 
-/** Undefined: nothing speaks against a call, but perhaps the status of the instance. */
+/** Returns undefined if the instance is neither failing nor drained, whatever its status. */
 export function storedConditionOf(view: Uint8Array): StoredCondition | undefined {
   const reader = readerAt(view, conditionField);
   return reader && readCondition(reader.message());
@@ -172,26 +172,26 @@ function readerAt(view: Uint8Array, field: number): WireReader | undefined {
   return undefined;
 }
 
-/** The same with the drain as it was ordered. */
+/** Like `storedConditionOf`, but decodes the drain. */
 export function conditionOf(view: Uint8Array): InstanceCondition | undefined {
   const stored = storedConditionOf(view);
   return stored && { ...stored, drain: stored.drain && decodeDrain(stored.drain) };
 }
 
-/** It is up, its check does not fail, and no drain covers it. */
+/** Whether the instance is up, not failing its check, and not drained. */
 export function isCallable(view: Uint8Array): boolean {
   return storedConditionOf(view) === undefined && statusOf(specOf(view)) === statusUp;
 }
 
-/** The same, whatever its check says. */
+/** Like `isCallable`, but ignores the health check. */
 export function isOffered(view: Uint8Array): boolean {
   return storedConditionOf(view)?.drain === undefined && statusOf(specOf(view)) === statusUp;
 }
 
 /**
- * As `metaOf`, for a view that comes from outside the process: throws InvariantError unless `writeView` gives it. That
- * is known without writing it again: the reader takes numbers in their shortest form only, and each field is where it
- * is written, once, and not zero. A start checks every view there is and was: it must be cheap.
+ * Like `metaOf`, for a view from outside the process. Throws InvariantError unless `writeView` could have produced it.
+ * Startup validates every current and historical view, so this avoids re-encoding: it suffices that varints are minimal
+ * and that fields are in order, unique and non-zero.
  */
 export function checkedMetaOf(view: Uint8Array): InstanceMeta {
   const meta = decodeStrictly('instance view', view, (reader) => {
@@ -209,7 +209,7 @@ export function checkedMetaOf(view: Uint8Array): InstanceMeta {
     const route = reader.bytes();
     viewWriter.reset();
     const written = routeMark.write(viewWriter, routeMark.read(new WireReader(route))).finish();
-    assert(Buffer.compare(written, route) === 0, 'route mark: not as this version writes it');
+    assert(Buffer.compare(written, route) === 0, 'route mark: non-canonical encoding');
     return found;
   });
   assertRevisions(meta);
@@ -244,7 +244,7 @@ function readMeta(reader: WireReader, isChecked: boolean): InstanceMeta {
   let specRevision = 0;
   while (reader.next()) {
     const value = reader.uint();
-    assert(!isChecked || (value > 0 && reader.field > last), 'instance meta: not as this version writes it');
+    assert(!isChecked || (value > 0 && reader.field > last), 'instance meta: non-canonical encoding');
     last = reader.field;
     if (reader.field === 1) incarnation = value;
     else if (reader.field === 2) createRevision = value;

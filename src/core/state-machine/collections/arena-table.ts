@@ -19,7 +19,7 @@ export class ArenaTable {
     return arena;
   }
 
-  /** Nothing names an instance of it any more. */
+  /** Drops an arena. No references to its instances may remain. */
   drop(arena: ServiceArena): void {
     assert(this.#arenas[arena.number] === arena, 'arena dropped twice');
     this.#arenas[arena.number] = undefined;

@@ -8,14 +8,14 @@ const placesMax = 2 ** 31;
 type Items = Uint8Array | Uint32Array | Float64Array;
 
 /**
- * Numbers by place, 0 where none was set, in segments of 4,096: however many there are, growing it copies little. The
- * first segment begins small, since there are many columns of few numbers.
+ * A growable numeric array whose elements default to 0. Segments of 4,096 keep growth cheap at any size. The first
+ * segment starts small, since many columns are short.
  */
 export class Column {
   readonly #make: (length: number) => Items;
   readonly #segments: Items[];
 
-  /** @param make Gives the sort of numbers that it holds. */
+  /** @param make Creates a typed array for a segment. */
   constructor(make: (length: number) => Items) {
     this.#make = make;
     this.#segments = [make(itemsMin)];
@@ -25,7 +25,7 @@ export class Column {
     return this.#segments[place >>> segmentBits]?.[place & (segmentItems - 1)] ?? 0;
   }
 
-  /** @param place Counted from 0, few of them left out: what lies below the highest takes memory. */
+  /** @param place Zero-based index. Keep indexes dense: memory is allocated up to the highest. */
   set(place: number, value: number): void {
     const number = place >>> segmentBits;
     const at = place & (segmentItems - 1);

@@ -6,9 +6,8 @@ const chunkBytesMax = 256 * 1024;
 const placesMin = 64;
 
 /**
- * Records of bytes, added at the end and dropped from the front, in chunks instead of an object each. A record's bytes
- * are written once and never moved: what `get` returned stays valid for as long as somebody holds it (and keeps its
- * chunk of at most 256 KiB in memory).
+ * A FIFO queue of byte records, packed into chunks to avoid an object per record. Records are never modified or moved,
+ * so a result of `get` stays valid while it is referenced (and keeps its chunk of at most 256 KiB alive).
  */
 export class RecordQueue {
   #chunks: Uint8Array[] = [];
@@ -56,7 +55,7 @@ export class RecordQueue {
   /** Copies the record in. */
   append(record: Uint8Array): void {
     let tail = this.#chunks[this.#chunks.length - 1];
-    // Behind a full chunk even an empty record finds no place: its offset would be in the next one.
+    // Even an empty record cannot go at the end of a full chunk: its offset would point into the next one.
     const isFull = this.#tailUsed >= chunkBytesMax;
     if (tail === undefined || isFull || tail.length - this.#tailUsed < record.length) {
       tail = this.#addChunk(record.length);
@@ -96,7 +95,7 @@ export class RecordQueue {
     }
   }
 
-  /** The next record lies here in the last chunk. */
+  /** Indexes the next record, which is at `offset` in the last chunk. */
   #enter(offset: number, length: number): void {
     if (this.count === this.#places.length) this.#growPlaces();
     const slot = this.#slot(this.#next);
@@ -120,7 +119,7 @@ export class RecordQueue {
     return chunk;
   }
 
-  /** Of a full ring: its two parts lie behind each other in one of twice the size. */
+  /** Doubles the full ring buffers, preserving their order. */
   #growPlaces(): void {
     const capacity = this.#places.length;
     const split = this.#first % capacity;

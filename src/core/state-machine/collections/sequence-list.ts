@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 
 const headMin = 64;
 
-/** Rising numbers, added at the end and dropped from the front. */
+/** A FIFO queue of increasing numbers. */
 export class SequenceList {
   #items: number[] = [];
   /** Items before it are dropped; at most half of all. */
@@ -25,7 +25,7 @@ export class SequenceList {
   shift(): number {
     const first = this.at(0);
     this.#head += 1;
-    // What is moved here is paid for by as many that were dropped.
+    // The copy is amortized over at least as many dropped items.
     if (this.#head >= headMin && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
@@ -33,14 +33,13 @@ export class SequenceList {
     return first;
   }
 
-  /** The number at a place, counted from the first. */
   at(place: number): number {
     const sequence = this.#items[this.#head + place];
     assert(place >= 0 && sequence !== undefined, () => `no sequence at ${place}`);
     return sequence;
   }
 
-  /** The first place whose number fulfils what all above it fulfil too; `count` where there is none. */
+  /** Binary search for the first index at which a monotonic predicate holds. Returns `count` if there is none. */
   firstWhere(holds: (sequence: number) => boolean): number {
     let low = 0;
     let high = this.count;

@@ -7,22 +7,21 @@ import { bytesHash, SlotCache, textHash } from './slot-cache.ts';
 import { SortedBlocks } from './sorted-blocks.ts';
 
 const idBytesMax = 256;
-/** Before the view in each record: the length of the id less 1, the id. */
+/** The record header before each view: the id's length minus 1, then the id. */
 const head = new Uint8Array(1 + idBytesMax);
 /** The start of `head`, by the length of the id. */
 const heads = Array.from({ length: 1 + idBytesMax }, (_, length) => head.subarray(0, 1 + length));
 
 /**
- * The instances of one service, each a record of id and view in an arena, found by the hash of the id or, where that
- * fails, by bisection of the slots in byte order of their ids: no object and no string an instance, and no choice of
- * ids that makes it slow.
+ * The instances of one service, stored as (id, view) records in an arena, with no object or string per instance. Lookup
+ * tries a hash cache and falls back to binary search by id, so no choice of ids can make it slow.
  */
 export class ServiceArena {
   readonly namespace: string;
   readonly service: string;
-  /** Its place among all that there are; another's after it is dropped. */
+  /** Index in the ArenaTable. Reused after the arena is dropped. */
   readonly number: number;
-  /** What keys of its instances begin with, as far as they are compared. */
+  /** The part of its instances' key prefix that determines their sort order. */
   readonly prefix: string;
   /** Revision of the last removal while instances were left; 0: none. */
   removalRevision = 0;
@@ -33,10 +32,10 @@ export class ServiceArena {
   readonly #order = new SortedBlocks((length) => new Uint32Array(length));
   readonly #freeSlots: number[] = [];
   readonly #cache = new SlotCache((slot) => this.#hashAt(slot));
-  /** The id that was sought last and its slot, -1 where it has none: one command asks for one id often. */
+  /** The last id looked up, and its slot or -1. A command often looks up the same id repeatedly. */
   #soughtId = '';
   #soughtSlot = -1;
-  /** The id whose place `#order` stands at; '' for none. */
+  /** The id at the cursor of `#order`, or ''. */
   #placeId = '';
 
   constructor(namespace: string, service: string, number: number) {
@@ -66,7 +65,7 @@ export class ServiceArena {
     return slot < 0 ? undefined : this.viewAt(slot);
   }
 
-  /** A small number that is the instance's until it is deleted. */
+  /** Returns the instance's slot, which is stable until the instance is deleted. */
   slotOf(id: string): number | undefined {
     const slot = this.#find(id);
     return slot < 0 ? undefined : slot;
@@ -99,7 +98,7 @@ export class ServiceArena {
     if (run.end()) yield;
   }
 
-  /** By byte order of the ids: below 0 where the first comes before the other. */
+  /** Compares two slots by the byte order of their ids. */
   compare(slot: number, other: number): number {
     const bytes = this.#records.chunkAt(slot);
     const otherBytes = this.#records.chunkAt(other);
@@ -115,7 +114,7 @@ export class ServiceArena {
     return length - otherLength;
   }
 
-  /** Slots in byte order of their ids, those above `afterId` (any id is above ''); no change meanwhile. */
+  /** Yields the slots after `afterId` ('' for all) in byte order of ids. Do not modify while iterating. */
   slots(afterId: string): Iterable<number> {
     const isThere = this.#seek(afterId);
     const following = this.#order.following();
@@ -123,7 +122,7 @@ export class ServiceArena {
     return following;
   }
 
-  /** Copies the view in, over whatever the id holds. */
+  /** Inserts or replaces the id's view with a copy of `view`. */
   put(id: string, view: Uint8Array): void {
     const found = this.#find(id);
     const slot = found >= 0 ? found : (this.#freeSlots.pop() ?? this.#order.size);
@@ -135,18 +134,18 @@ export class ServiceArena {
     this.#soughtSlot = slot;
   }
 
-  /** For a load: the id comes after all others, and none was deleted. The cache learns it when it is first sought. */
+  /** For loading: the id must sort last, and nothing may have been deleted. It is cached on first lookup. */
   append(id: string, view: Uint8Array): void {
     this.#append(headOf(id), view);
   }
 
-  /** The same for an id that stands directly before its view. */
+  /** Like `append`, for a buffer with the id directly followed by the view. */
   appendJoined(joined: Uint8Array, idBytes: number): void {
     head[0] = idBytes - 1;
     this.#append(heads[0] as Uint8Array, joined);
   }
 
-  /** The same for a run. */
+  /** Like `append`, for a whole run. */
   appendRun(run: Uint8Array): void {
     this.#order.appendRange(this.count, this.#records.putRun(this.count, run));
   }
@@ -184,7 +183,7 @@ export class ServiceArena {
     return slot;
   }
 
-  /** Goes to the id's place in the order; true where it is there. */
+  /** Moves the cursor to the id's position. Returns whether the id exists. */
   #seek(id: string): boolean {
     this.#placeId = id;
     return this.#order.seek((slot) => this.#compareTo(slot, id));
@@ -210,7 +209,7 @@ export class ServiceArena {
   }
 }
 
-/** What stands before the view in a record. Valid until the next call. */
+/** Returns the record header for an id. Valid until the next call. */
 export function headOf(id: string): Uint8Array {
   assert(id.length >= 1 && id.length <= idBytesMax, 'length of an id');
   head[0] = id.length - 1;

@@ -4,7 +4,7 @@ import { entryHeadBytes, RunReader } from '../persistence/record-run.ts';
 
 const chunkBytesMin = 1024;
 const chunkBytesMax = 256 * 1024;
-/** A chunk costs some memory of its own, and half of the last one is free: together they are least with this. */
+/** Chosen to minimize the sum of per-chunk overhead and the unused half of the last chunk. */
 const chunkCostBytes = 512;
 /** Each record in a chunk is preceded by its slot and its length, four bytes each. */
 export const slotHeadBytes: number = entryHeadBytes;
@@ -18,15 +18,15 @@ interface Chunk {
 }
 
 /**
- * Records of bytes by slot, a small number that the owner gives: in chunks, with their places in a column, no object a
- * record.
+ * Byte records indexed by slot, a small number chosen by the caller. Records are packed into chunks and located through
+ * a column, with no object per record.
  *
- * Bytes are appended and never written again. A chunk that is full and more than half garbage is emptied by moving what
- * is left to the end, and then dropped; so a record that was handed out stays valid for as long as somebody holds it.
- * Chunks grow with the square root of the content (1 KiB to 256 KiB), and a record never spans two.
+ * Chunks are append-only. A full chunk that is more than half garbage is dropped after its live records are copied to
+ * the end, so a returned record stays valid while it is referenced. Chunk size grows with the square root of the
+ * content (1 KiB to 256 KiB), and a record never spans two chunks.
  */
 export class SlotArena {
-  /** By slot, two each: index of the chunk, offset behind the record's head (0: the slot holds nothing). */
+  /** Two numbers per slot: the chunk index, and the offset after the record header (0 if the slot is empty). */
   readonly #places = new Column((length) => new Uint32Array(length));
   readonly #chunks: (Chunk | undefined)[] = [];
   readonly #freeChunks: number[] = [];
@@ -49,14 +49,14 @@ export class SlotArena {
     return this.#places.get(slot * 2 + 1) !== 0;
   }
 
-  /** The memory around the record of a slot that holds one; valid until the next change. */
+  /** Returns the chunk that contains an occupied slot's record. Valid until the next change. */
   chunkAt(slot: number): Buffer {
     const chunk = this.#chunks[this.#places.get(slot * 2)];
     assert(chunk !== undefined, 'nothing at this slot');
     return chunk.bytes;
   }
 
-  /** Where the record begins in that memory. */
+  /** The record's offset in its chunk. */
   startAt(slot: number): number {
     const start = this.#places.get(slot * 2 + 1);
     assert(start !== 0, 'nothing at this slot');
@@ -76,7 +76,7 @@ export class SlotArena {
     return new Uint8Array(bytes.buffer, bytes.byteOffset + start, this.lengthAt(slot));
   }
 
-  /** Copies the record in, which may come in two parts, over whatever the slot holds. */
+  /** Copies a record, optionally given in two parts, into the slot and replaces any previous one. */
   put(slot: number, record: Uint8Array, rest: Uint8Array = nothing): void {
     if (this.has(slot)) this.#discard(slot);
     this.#append(slot, record, rest);
@@ -93,7 +93,7 @@ export class SlotArena {
       assert(entry.number === first + starts.length, 'record of another slot');
       starts.push(tail.used + entry.start);
     }
-    // From the last one, so that the column grows once.
+    // Iterate backwards, so that the column grows only once.
     for (let at = starts.length - 1; at >= 0; at -= 1) {
       this.#places.set((first + at) * 2, this.#tail);
       this.#places.set((first + at) * 2 + 1, starts[at] as number);
@@ -104,7 +104,7 @@ export class SlotArena {
     return first + starts.length;
   }
 
-  /** The slot holds something. */
+  /** The slot must be occupied. */
   delete(slot: number): void {
     assert(this.has(slot), 'delete of an empty slot');
     this.#discard(slot);
@@ -136,7 +136,7 @@ export class SlotArena {
     chunk.live -= length;
     this.#liveBytes -= length;
     assert(chunk.live >= 0, 'more garbage than bytes');
-    // The place must not point to a record that is no longer there: #emptySparse tells the living by it.
+    // Clear the offset, which #emptySparse uses to recognize live records.
     this.#places.set(slot * 2 + 1, 0);
     if (!wasSparse && isSparse(chunk) && chunkIndex !== this.#tail) this.#sparse.push(chunkIndex);
   }
@@ -156,7 +156,7 @@ export class SlotArena {
     return chunk;
   }
 
-  /** Moves what is left in sparse chunks to the end. Each moved byte is paid for by a byte of garbage. */
+  /** Compacts sparse chunks. Each moved byte frees at least one byte of garbage. */
   #emptySparse(): void {
     for (let index = this.#sparse.pop(); index !== undefined; index = this.#sparse.pop()) {
       const chunk = this.#chunks[index] as Chunk;

@@ -1,23 +1,23 @@
 const ways = 4;
 const placesMin = 8;
-/** A larger table begins empty when it grows: moving what it holds would take too long in one go. */
+/** Larger tables are cleared when they grow, because rehashing would block for too long. */
 const placesMovedMax = 8_192;
 
 /**
- * Remembers, by hash, slots that may be what is sought, four a hash: what is not found in it is sought elsewhere. So it
- * need not be told of everything, and hashes that are all the same cost no more than that other way does.
+ * A four-way set-associative cache from hash to slot. The caller falls back to a search on a miss, so entries may be
+ * missing or stale, and collisions cost no more than that search.
  */
 export class SlotCache {
-  /** Slots plus 1, 0 for none; the newest of each four first. */
+  /** Slot plus 1, or 0 if empty. Each set has its newest entry first. */
   #places = new Uint32Array(placesMin);
   readonly #hashOf: (slot: number) => number;
 
-  /** @param hashOf Asked for slots that were remembered, -1 where the slot is in use no more. */
+  /** @param hashOf Returns the hash of a cached slot, or -1 if the slot is no longer in use. */
   constructor(hashOf: (slot: number) => number) {
     this.#hashOf = hashOf;
   }
 
-  /** The slot that `is` says yes to, -1 for none. It may be asked of slots that are in use no more. */
+  /** Returns the slot that satisfies `is`, or -1. `is` may be called with stale slots. */
   find(hash: number, is: (slot: number) => boolean): number {
     const base = this.#baseOf(hash);
     for (let way = 0; way < ways; way += 1) {
@@ -27,7 +27,7 @@ export class SlotCache {
     return -1;
   }
 
-  /** @param count Slots in use: there is room for twice as many. */
+  /** @param count Number of slots in use. The table grows to twice that. */
   remember(hash: number, slot: number, count: number): void {
     if (count * 2 > this.#places.length) this.#grow();
     this.#add(hash, slot);
@@ -54,7 +54,7 @@ export class SlotCache {
   }
 }
 
-/** Of ASCII text; for tables in memory only. */
+/** Hashes ASCII text. For in-memory tables only. */
 export function textHash(text: string): number {
   let hash = text.length;
   for (let i = 0; i < text.length; i += 1) {
@@ -71,7 +71,7 @@ export function bytesHash(bytes: Uint8Array, start: number, length: number): num
   return folded(hash);
 }
 
-/** The lowest bits depend on all; 31 bits. */
+/** Mixes the high bits into the low ones. Returns 31 bits. */
 function folded(hash: number): number {
   return (hash ^ (hash >>> 15)) & 0x7fffffff;
 }

@@ -10,20 +10,19 @@ interface Block {
   count: number;
 }
 
-/** Below 0 where the item comes before what is sought, 0 where it is that, above 0 where it comes behind. */
+/** Negative if the item sorts before the target, 0 if it is the target, otherwise positive. */
 export type CompareItem = (item: number) => number;
 
 /**
- * Numbers in an order that only the owner knows (they stand for something, such as slots for ids), in blocks of at most
- * 512: an insertion moves few of them however many there are, and none is an object. `seek` finds a place, which
- * `insert` and `remove` then work at.
+ * A list of numbers in a caller-defined order, such as slots sorted by id. Typed-array blocks of at most 512 keep
+ * insertion cheap at any size. `seek` positions the cursor for `insert` and `remove`.
  */
 export class SortedBlocks {
   readonly #make: (length: number) => Items;
-  /** No block is empty; all of each come before the next one's. */
+  /** Non-empty blocks, in order. */
   readonly #blocks: Block[] = [];
   #size = 0;
-  /** The place sought last; void after a removal. */
+  /** The cursor. Invalid after a removal. */
   #block = 0;
   #at = 0;
 
@@ -35,11 +34,11 @@ export class SortedBlocks {
     return this.#size;
   }
 
-  /** Goes to the first item that does not come before what is sought; true where it is that. */
+  /** Moves the cursor to the first item that is not before the target. Returns true on an exact match. */
   seek(compare: CompareItem): boolean {
     const last = this.#blocks.length - 1;
     const tail = this.#blocks[last];
-    // What comes in order (a load, counting ids) is found at the end at once.
+    // Fast path for ascending input, such as a load or sequential ids.
     if (tail === undefined || compare(tail.items[tail.count - 1] as number) < 0) {
       this.#block = tail === undefined ? 0 : last;
       this.#at = tail?.count ?? 0;
@@ -51,14 +50,14 @@ export class SortedBlocks {
     return this.#at < block.count && compare(block.items[this.#at] as number) === 0;
   }
 
-  /** The item that was sought and found. */
+  /** The item at the cursor. */
   get current(): number {
     const item = this.#blocks[this.#block]?.items[this.#at];
     assert(item !== undefined, 'no item at this place');
     return item;
   }
 
-  /** Inserts at the place sought, which becomes the item's. */
+  /** Inserts at the cursor, which then points to the new item. */
   insert(item: number): void {
     let block = this.#blocks[this.#block];
     if (block === undefined) {
@@ -72,14 +71,13 @@ export class SortedBlocks {
     this.#size += 1;
   }
 
-  /** Inserts behind all others. */
   append(item: number): void {
     this.#block = this.#blocks.length === 0 ? 0 : this.#blocks.length - 1;
     this.#at = this.#blocks[this.#block]?.count ?? 0;
     this.insert(item);
   }
 
-  /** Inserts the numbers from `first` to before `end` behind all others. Grows each block once. */
+  /** Appends the numbers in [first, end). Grows each block once. */
   appendRange(first: number, end: number): void {
     for (let item = first; item < end; ) {
       this.append(item);
@@ -94,7 +92,7 @@ export class SortedBlocks {
     }
   }
 
-  /** Removes the item at the place sought. */
+  /** Removes the item at the cursor. */
   remove(): void {
     const block = this.#blocks[this.#block];
     assert(block !== undefined && this.#at < block.count, 'removal of no item');
@@ -105,7 +103,7 @@ export class SortedBlocks {
     else this.#mergeWithNext(block);
   }
 
-  /** Items in order, from the place sought on; no change meanwhile. */
+  /** Yields the items from the cursor on. Do not modify while iterating. */
   *following(): Generator<number, void, undefined> {
     let at = this.#at;
     for (let number = this.#block; number < this.#blocks.length; number += 1) {
@@ -115,7 +113,7 @@ export class SortedBlocks {
     }
   }
 
-  /** The last block that begins at or before what is sought, or the first. */
+  /** The last block that begins at or before the target, or else the first block. */
   #blockOf(compare: CompareItem): number {
     let low = 0;
     let high = this.#blocks.length;
@@ -127,7 +125,7 @@ export class SortedBlocks {
     return low;
   }
 
-  /** Makes room for so many items, or for as many as a block can hold. */
+  /** Grows the block to hold `count` items, up to the maximum block size. */
   #grow(block: Block, count: number): void {
     let { length } = block.items;
     while (length < count && length < blockItemsMax) length *= 2;
@@ -137,9 +135,9 @@ export class SortedBlocks {
     block.items = grown;
   }
 
-  /** Makes room in a full block; returns the one that holds the place sought now. */
+  /** Splits a full block. Returns the block that now contains the cursor. */
   #split(block: Block): Block {
-    // What comes in order leaves full blocks behind, the rest halves.
+    // An append leaves the block full. Other insertions split it in half.
     const cut = this.#at === blockItemsMax ? blockItemsMax : blockItemsMax / 2;
     const count = blockItemsMax - cut;
     const items = this.#make(count === 0 ? blockItemsMin : blockItemsMax);
@@ -170,7 +168,7 @@ export class SortedBlocks {
   }
 }
 
-/** The first place in the block whose item does not come before what is sought. */
+/** The first index in the block whose item is not before the target. */
 function lowerBound(block: Block, compare: CompareItem): number {
   let low = 0;
   let high = block.count;

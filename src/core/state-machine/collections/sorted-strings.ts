@@ -15,7 +15,7 @@ export class SortedStrings {
     return this.#size;
   }
 
-  /** False where it is there already. */
+  /** Returns false if the value is already present. */
   add(value: string): boolean {
     const runIndex = this.#runOf(value);
     const run = this.#runs[runIndex];
@@ -30,14 +30,14 @@ export class SortedStrings {
     else run.splice(at, 0, value);
     this.#size += 1;
     if (run.length > runLengthMax) {
-      // What comes in order (a load, counting ids) leaves full runs behind, the rest halves.
+      // Ascending input (a load, sequential ids) leaves the run full. Other insertions split it in half.
       const cut = at === run.length - 1 ? runLengthMax : runLengthMax / 2;
       this.#runs.splice(runIndex + 1, 0, run.splice(cut));
     }
     return true;
   }
 
-  /** False where it is not there. */
+  /** Returns false if the value is absent. */
   delete(value: string): boolean {
     const runIndex = this.#runOf(value);
     const run = this.#runs[runIndex];
@@ -51,7 +51,7 @@ export class SortedStrings {
     return true;
   }
 
-  /** In order, from `start` (included or not) on. Not to be changed meanwhile. */
+  /** Yields the strings from `start` on, in order. Do not modify while iterating. */
   *from(start: string, included: boolean): Generator<string, void, undefined> {
     let runIndex = this.#runOf(start);
     let run = this.#runs[runIndex];
@@ -87,7 +87,7 @@ export class SortedStrings {
   }
 }
 
-/** The first place in `run` whose string is not below `value`. */
+/** The first index in `run` whose string is not below `value`. */
 function lowerBound(run: readonly string[], value: string): number {
   let low = 0;
   let high = run.length;

@@ -8,9 +8,7 @@ interface Block {
   count: number;
 }
 
-/**
- * Slots by lease id. Ids only rise, so each is added behind all others; found by bisection, and no lease has an object.
- */
+/** Maps lease ids to slots by binary search, with no object per lease. Ids only increase, so `add` appends. */
 export class LeaseIndex {
   /** No block is empty. */
   readonly #blocks: Block[] = [];
@@ -20,7 +18,7 @@ export class LeaseIndex {
     return this.#size;
   }
 
-  /** @param leaseId Above all that were ever added. */
+  /** @param leaseId Must exceed every id added before. */
   add(leaseId: number, slot: number): void {
     let block = this.#blocks.at(-1);
     assert(block === undefined || (block.ids[block.count - 1] as number) < leaseId, 'lease id used twice');
@@ -63,7 +61,7 @@ export class LeaseIndex {
     }
   }
 
-  /** Those above `afterLeaseId`, ascending; no change meanwhile. */
+  /** Yields the leases after `afterLeaseId` in ascending order. Do not modify while iterating. */
   *after(afterLeaseId: number): Generator<{ readonly leaseId: number; readonly slot: number }, void, undefined> {
     let number = this.#blockOf(afterLeaseId);
     let block = this.#blocks[number];
@@ -89,7 +87,7 @@ export class LeaseIndex {
   }
 }
 
-/** The first place whose id is above this one. */
+/** The first index whose id exceeds `leaseId`. */
 function firstAbove(block: Block, leaseId: number): number {
   let low = 0;
   let high = block.count;

@@ -5,12 +5,12 @@ import type { ServiceArena } from '../collections/service-arena.ts';
 import { SortedBlocks } from '../collections/sorted-blocks.ts';
 import type { InstanceName } from '../types.ts';
 
-/** A member is one number: that of its arena times this, and its slot. */
+/** An instance is encoded as arena number * slotsMax + slot. */
 const slotsMax = 0x1_0000_0000;
 
 /**
- * Which instances each lease holds, in byte order of their keys, by the slot of the lease. One that holds one, the most
- * frequent sort, has a number in a column; only others have an object.
+ * The instances of each lease in byte order of keys, indexed by lease slot. The common lease with one instance needs
+ * only a number in a column; others get an object.
  */
 export class LeaseMembers {
   readonly #arenas: ArenaTable;
@@ -54,7 +54,7 @@ export class LeaseMembers {
     many.insert(member);
   }
 
-  /** While the instance is still in its arena. */
+  /** Call while the instance is still in its arena. */
   delete(leaseSlot: number, arena: ServiceArena, id: string): void {
     const member = memberOf(arena, id);
     const many = this.#many.get(leaseSlot);

@@ -1,9 +1,9 @@
 import { assert } from '../../../base/assert.ts';
 import { Column } from '../collections/column.ts';
 
-/** To whom leases belong, by slot. Few identities have many leases, so each name is kept once. */
+/** Lease owners by slot. A few identities own many leases, so names are interned. */
 export class LeaseOwners {
-  /** Numbers of the names by slot; 0: the lease is anybody's. */
+  /** Name index by slot. 0 means unowned. */
   readonly #numbers = new Column((length) => new Uint32Array(length));
   readonly #byName = new Map<string, number>();
   readonly #names: string[] = [''];
@@ -14,7 +14,7 @@ export class LeaseOwners {
     return this.#names[this.#numbers.get(slot)] ?? '';
   }
 
-  /** @param owner '': anybody. */
+  /** @param owner '' for an unowned lease. */
   set(slot: number, owner: string): void {
     const before = this.#numbers.get(slot);
     if (before !== 0) this.#release(before);

@@ -14,9 +14,9 @@ import { decodeStrictly, expectFormat, readChoice, readFlag } from '../../../bas
 import type { InstanceName } from '../types.ts';
 
 const leaseFormat = 1;
-/** The owner stands at its end. */
+/** This format ends with the owner. */
 const leaseFormatOfOwned = 2;
-/** The place in the list is the number on disk and in the column: append only. */
+/** The list index is stored on disk and in the column: append only. */
 const phases = ['live', 'expired', 'revoked', 'closed'] as const;
 const live = 0;
 const ttlMsMax = 0xffffffff;
@@ -39,10 +39,10 @@ export function withTtlMin(lease: Uint8Array, ttlMsMin: number): Uint8Array {
 export type LeaseEnd = 'expired' | 'revoked' | 'closed';
 
 /**
- * The leases, as columns by slot, a small number that is the lease's while it is there. Which instances a lease holds
- * is not stored with it but follows from their views.
+ * The leases, stored in columns by slot, a small number that is stable while the lease exists. A lease's instances are
+ * not persisted with it but derived from their views.
  *
- * A live lease that was granted by itself may be empty; an implicit or an ended one is dropped with its last instance.
+ * An explicitly granted live lease may be empty. An implicit or ended lease is dropped with its last instance.
  */
 export class LeaseTable {
   readonly #records: PersistedRecords;
@@ -70,13 +70,13 @@ export class LeaseTable {
     return this.liveSlot(leaseId) !== undefined;
   }
 
-  /** A small number that is the live lease's alone while it lives; undefined where it is none. */
+  /** Returns the lease's slot, or undefined if the lease is not live. */
   liveSlot(leaseId: number): number | undefined {
     const slot = this.#index.find(leaseId);
     return slot !== undefined && this.#phases.get(slot) === live ? slot : undefined;
   }
 
-  /** Granted with a registration. */
+  /** Whether the lease was granted as part of a registration. */
   isImplicit(leaseId: number): boolean {
     return this.#implicit.get(this.#slotOf(leaseId)) === 1;
   }
@@ -86,13 +86,13 @@ export class LeaseTable {
     return slot === undefined ? undefined : this.#infoAt(leaseId, slot);
   }
 
-  /** The identity that has opened it; '': it is anybody's, or not there. */
+  /** The identity that opened the lease, or '' if it is unowned or does not exist. */
   ownerOf(leaseId: number): string {
     const slot = this.#index.find(leaseId);
     return slot === undefined ? '' : this.#owners.get(slot);
   }
 
-  /** Those above `afterLeaseId`, ascending by id, at most `countMax`. */
+  /** Returns up to `countMax` live leases after `afterLeaseId`, ascending by id. */
   live(afterLeaseId: number, countMax: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];
     for (const { leaseId, slot } of this.#index.after(afterLeaseId)) {
@@ -131,7 +131,7 @@ export class LeaseTable {
     this.#records.changed(leaseKey(leaseId), undefined, this.#encode(leaseId, slot));
   }
 
-  /** A lease from the store, before the instances that it holds. */
+  /** Loads a stored lease. Call before loading its instances. */
   load(leaseId: number, bytes: Uint8Array): void {
     const slot = this.#add(leaseId);
     decodeStrictly('lease', bytes, (reader) => {
@@ -152,14 +152,14 @@ export class LeaseTable {
     });
   }
 
-  /** After a load: no lease that should have gone with its last instance. */
+  /** Asserts after a load that no implicit or ended lease is empty. */
   assertLoaded(): void {
     for (const { leaseId, slot } of this.#index.after(0)) {
       assert(!this.#isDone(slot), () => `lease ${leaseId} should have gone with its last instance`);
     }
   }
 
-  /** Void whatever was decided about the lease so far; returns the new epoch. */
+  /** Invalidates pending expiries of the lease. Returns the new epoch. */
   raiseEpoch(leaseId: number): number {
     const slot = this.#slotOf(leaseId);
     assert(this.#phases.get(slot) === live, 'epoch of an ended lease');
@@ -181,17 +181,17 @@ export class LeaseTable {
     this.#dropIfDone(leaseId, slot);
   }
 
-  /** The instance is in its arena. */
+  /** The instance must already be in its arena. */
   attach(leaseId: number, arena: ServiceArena, id: string): void {
     this.#members.add(this.#slotOf(leaseId), arena, id);
   }
 
-  /** The same for an instance that a load has appended. Instances come in the order of their keys. */
+  /** Like `attach`, during a load. Instances must arrive in key order. */
   attachLoaded(leaseId: number, arena: ServiceArena, slot: number): void {
     this.#members.append(this.#slotOf(leaseId), arena, slot);
   }
 
-  /** The instance is still in its arena. True where the lease is gone with it. */
+  /** The instance must still be in its arena. Returns true if this deletes the lease. */
   detach(leaseId: number, arena: ServiceArena, id: string): boolean {
     const slot = this.#slotOf(leaseId);
     this.#members.delete(slot, arena, id);
@@ -210,7 +210,7 @@ export class LeaseTable {
     return slot;
   }
 
-  /** An ended lease, or one that was there for its instances only, goes when it holds none. */
+  /** An ended or implicit lease is deleted once it is empty. */
   #isDone(slot: number): boolean {
     const mayBeEmpty = this.#phases.get(slot) === live && this.#implicit.get(slot) === 0;
     return !mayBeEmpty && this.#members.count(slot) === 0;

@@ -25,21 +25,21 @@ export interface SessionBounds {
 }
 
 export interface SessionRecord {
-  /** The stream that may write: 1 for the first, a higher one for each that went on with the session. */
+  /** Number of the stream that may write. Starts at 1 and increases each time the session is resumed. */
   readonly attachment: number;
-  /** Of the last write that was applied; 0: none. */
+  /** Sequence of the last applied write, or 0. */
   readonly lastSequence: number;
-  /** More was lost than is remembered: nothing may be restored over nothing. */
+  /** The list of lost instances has overflowed, so no absent instance may be restored. */
   readonly moreLost: boolean;
-  /** Encoded, of the last write. */
+  /** Encoded result of the last write. */
   readonly result: Uint8Array;
 }
 
 export type SessionWritten = Extract<CommandResult, { kind: 'session-written' }>;
 
 /**
- * The record of each session beside its live lease, whose id is the session's; it goes when the lease is marked ended.
- * Records are bytes in an arena by the slot of the lease: a session has no object, except one that lost an instance.
+ * Session records. A session shares its id with a live lease and is deleted when that ends. Records are stored in an
+ * arena by lease slot; only sessions that have lost an instance need an object.
  */
 export class SessionTable {
   readonly #bounds: SessionBounds;
@@ -87,14 +87,14 @@ export class SessionTable {
     this.#put(sessionId, { attachment: 1, lastSequence: 0, moreLost: false, result: noResult });
   }
 
-  /** A further stream goes on with the session. */
+  /** Resumes the session on a new stream. */
   attach(sessionId: number, attachment: number): void {
     const record = this.#recordOf(sessionId);
     assert(attachment > record.attachment, 'attachment of an earlier stream');
     this.#put(sessionId, { ...record, attachment });
   }
 
-  /** The next write was applied. */
+  /** Records the result of the next write. */
   written(sessionId: number, result: SessionWritten): void {
     const { attachment, lastSequence, moreLost } = this.#recordOf(sessionId);
     assert(result.sequence === lastSequence + 1, 'write out of order');
@@ -106,9 +106,9 @@ export class SessionTable {
   }
 
   /**
-   * Remembers that an instance is the session's no more.
+   * Records that the session no longer owns an instance.
    *
-   * @param incarnation That took over; 0: it was deregistered.
+   * @param incarnation The replacing incarnation, or 0 if the instance was deregistered.
    */
   lose(sessionId: number, name: InstanceName, incarnation: number): LostInstance {
     let lost = this.#lost.get(sessionId);
@@ -128,7 +128,7 @@ export class SessionTable {
     return lostInstance(text, incarnation);
   }
 
-  /** The session has the instance again, by an explicit start. */
+  /** Called when the session explicitly registers the instance again. */
   clearLost(sessionId: number, name: InstanceName): void {
     const lost = this.#lost.get(sessionId);
     if (lost === undefined) return;
@@ -154,7 +154,7 @@ export class SessionTable {
     this.#count -= 1;
   }
 
-  /** A session from the store, after its lease. */
+  /** Loads a stored session. Call after loading its lease. */
   load(sessionId: number, bytes: Uint8Array, revisionMax: number): void {
     const slot = this.#leases.liveSlot(sessionId);
     assert(slot !== undefined && !this.#leases.isImplicit(sessionId), () => `session ${sessionId} without its lease`);
@@ -172,7 +172,7 @@ export class SessionTable {
     this.#count += 1;
   }
 
-  /** What a session lost, from the store, after the session. */
+  /** Loads the record of a lost instance. Call after loading its session. */
   loadLost(sessionId: number, name: InstanceName, bytes: Uint8Array, revisionMax: number): void {
     assert(this.has(sessionId), () => `instance lost by no session, ${sessionId}`);
     const incarnation = decodeStrictly('lost instance', bytes, (reader) => {

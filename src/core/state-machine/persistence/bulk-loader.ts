@@ -10,15 +10,15 @@ import { keyLengthBytes } from './state-hash.ts';
 import type { InstanceName } from '../types.ts';
 
 /**
- * Loads instances and their history, which are most of a large state. The first record of a service, and of the
- * history, begins a group. The others are read where they lie: strings and objects would be most of the cost.
+ * Loads instances and their history, which make up most of a large state. The first record of a service, or of the
+ * history, begins a group. The rest are read in place, since strings and objects would dominate the cost.
  */
 export class BulkLoader {
   readonly #parts: StateParts;
   readonly #view = new LoadedView();
-  /** What the last record belongs to. Undefined: neither a service nor the history. */
+  /** The group of the last record, if any. */
   #group: ServiceArena | 'history' | undefined;
-  /** Of the keys of that service. Made for its second instance. */
+  /** Key prefix of the current service. Created at its second instance. */
   #prefix: Uint8Array | undefined;
 
   constructor(parts: StateParts) {
@@ -69,7 +69,7 @@ export class BulkLoader {
     return bytes;
   }
 
-  /** Loads a run of the flat file. Returns the stored size of its records. */
+  /** Loads a run of the startup cache. Returns the stored size of its records. */
   run(bytes: Buffer): number {
     const { counters, history } = this.#parts;
     const group = must(this.#group, 'record before a run');
@@ -91,7 +91,7 @@ export class BulkLoader {
     assert(this.#view.modifyRevision <= this.#parts.counters.revision, 'instance from the future');
   }
 
-  /** The instance whose view was checked last has this slot. */
+  /** Indexes the most recently validated instance under this slot. */
   #enter(arena: ServiceArena, slot: number): void {
     const { leaseId, modifyRevision } = this.#view;
     this.#parts.catalog.countLoaded(arena, modifyRevision);

@@ -26,10 +26,7 @@ export class DirtySet {
     this.#current.set(key, value);
   }
 
-  /**
-   * Removes a key that is written once and never again. Where that was after the last freeze, no store has heard of it,
-   * and none needs to.
-   */
+  /** Removes a write-once key. If it was written after the last freeze, the store never needs to see it. */
   forget(key: string): void {
     const value = this.#current.get(key);
     if (value === undefined) {

@@ -6,8 +6,8 @@ const metaFields = 7;
 const varintBytesMax = 8;
 
 /**
- * Checks views as `checkedMetaOf` does. A load checks every view there is and was, so it reads the usual one, with
- * neither condition nor route, where it lies and without an object. `checkedMetaOf` judges all others.
+ * Validates views like `checkedMetaOf`. A load validates every current and historical view, so the common case (no
+ * condition or route) is read in place without allocating. Other views fall back to `checkedMetaOf`.
  */
 export class LoadedView {
   /** The fields of the meta, by their numbers. */
@@ -22,7 +22,7 @@ export class LoadedView {
     return this.#meta[6] as number;
   }
 
-  /** Throws InvariantError unless `writeView` gives these bytes. The getters then tell of this view. */
+  /** Throws InvariantError unless `writeView` gives these bytes. The getters then describe this view. */
   check(bytes: Uint8Array, start: number, end: number): void {
     if (this.#isUsual(bytes, start, end)) return;
     const { leaseId, modifyRevision } = checkedMetaOf(bytes.subarray(start, end));
@@ -55,7 +55,7 @@ export class LoadedView {
     );
   }
 
-  /** A varint in its shortest form, behind which `#at` then stands. 0: it is zero, too large or broken. */
+  /** Reads a minimal varint and moves `#at` past it. Returns 0 if it is zero, too large or malformed. */
   #positive(bytes: Uint8Array, start: number, end: number): number {
     const limit = end < start + varintBytesMax ? end : start + varintBytesMax;
     let value = 0;

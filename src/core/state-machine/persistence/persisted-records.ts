@@ -2,11 +2,11 @@ import { assert } from '../../../base/assert.ts';
 import { DirtySet } from './dirty-set.ts';
 import { StateHash } from './state-hash.ts';
 
-/** Follows every change of a persisted record with the state hash and the dirty set. */
+/** Updates the state hash and the dirty set whenever a persisted record changes. */
 export class PersistedRecords {
   readonly hash = new StateHash();
   readonly dirty = new DirtySet();
-  /** Of all keys and values. */
+  /** Total size of all keys and values. */
   #bytes = 0;
 
   get bytes(): number {
@@ -30,12 +30,12 @@ export class PersistedRecords {
     this.dirty.forget(key);
   }
 
-  /** A record that comes from the store: in the hash, not dirty. */
+  /** Adds a loaded record to the hash without marking it dirty. */
   loaded(key: string, value: Uint8Array): void {
     this.#add(key, value);
   }
 
-  /** A loaded record that is in the hash already, by the bytes of its key and value. */
+  /** Counts the key and value bytes of a loaded record that the hash already covers. */
   counted(bytes: number): void {
     this.#bytes += bytes;
   }

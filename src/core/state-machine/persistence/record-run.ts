@@ -1,5 +1,5 @@
 /*
- * The flat file joins the instances of a service, and the changes of the history, into runs. A load copies a run at
+ * The startup cache joins a service's instances, and the changes of the history, into runs. A load copies a run at
  * once. The first instance or change is a usual record. The runs follow it, as records with an empty key.
  *
  *   run   = entry...

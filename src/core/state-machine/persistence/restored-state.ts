@@ -11,18 +11,18 @@ import { encodeMeta } from '../codecs/meta-codec.ts';
 import { recordShape } from '../tables/table-store.ts';
 import { withLease } from '../codecs/view-codec.ts';
 
-/** Instances whose clients have not returned yet can be called for so long. */
+/** How long restored instances stay callable while their clients reconnect. */
 const ttlMsMin = 600_000;
 
-/** Of tables whose records name leases. */
+/** Converters for tables whose records refer to leases. */
 const restorers: Readonly<Record<string, typeof restoredLock>> = {
   [configTableName]: restoredKeyRecord,
   [lockTableName]: restoredLock,
 };
 
-/** What a new cluster takes over of the state of another one. */
+/** Options for restoring a state into a new cluster. */
 export interface RestoreOrder {
-  /** At which the new cluster begins: above all that the former one has given. */
+  /** The new cluster's first revision. Must exceed every revision that the old cluster issued. */
   readonly revision: number;
   readonly featureLevel: number;
   /** The first lease of the new cluster. */
@@ -48,7 +48,7 @@ export class RestoredState {
   readonly #order: RestoreOrder;
   readonly #leaseShift: number;
 
-  /** @param from The state that the records are of. */
+  /** @param from The state that the records come from. */
   constructor(from: Registry, order: RestoreOrder) {
     this.#from = from;
     this.#order = order;
@@ -72,7 +72,7 @@ export class RestoredState {
     return { key: metaKey, value };
   }
 
-  /** Undefined: it is left out. */
+  /** Returns the converted record, or undefined to omit it. */
   changed({ key, value }: StateRecord): StateRecord | undefined {
     const parsed = parseKey(key);
     switch (parsed.kind) {

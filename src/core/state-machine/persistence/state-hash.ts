@@ -20,13 +20,13 @@ export class StateHash {
     addTo(this.#sum, this.#summand);
   }
 
-  /** The same for a key that stands directly between its length and its value. */
+  /** Like `add`, for a contiguous record of key length, key and value. */
   addPacked(record: Uint8Array): void {
     sha256Head(record, this.#summand);
     addTo(this.#sum, this.#summand);
   }
 
-  /** Takes out what was added with the same key and value. */
+  /** Undoes an `add` of the same key and value. */
   remove(key: string, value: Uint8Array): void {
     this.#digest(key, value);
     // The negative in two's complement: all bits inverted, plus one.

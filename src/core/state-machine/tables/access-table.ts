@@ -13,11 +13,11 @@ import {
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import type { Table, TableReader, TableTurn } from './table.ts';
 
-/** What a rule allows. The place in each of these lists is the number on disk: append only. */
+/** The actions that a rule can allow. Indexes in these three lists are stored on disk: append only. */
 export const verbs = ['read', 'register', 'configure', 'operate', 'admin'] as const;
 /** The kinds of records that a rule is about. */
 export const recordKinds = ['service', 'key', 'lock'] as const;
-/** Off: everybody may do everything. Trial: the same, and each member logs what would be refused. */
+/** 'off' allows everything. 'trial' does too, but each member logs the requests that would be denied. */
 export const enforcements = ['off', 'trial', 'on'] as const;
 
 export type Verb = (typeof verbs)[number];
@@ -27,13 +27,13 @@ export type Enforcement = (typeof enforcements)[number];
 export interface Rule {
   readonly verbs: readonly Verb[];
   readonly kind: RecordKind;
-  /** Of one record, as `namespace/service` or `namespace/key`; or the beginning of names, and `*`. */
+  /** An exact `namespace/service` or `namespace/key`, or a prefix followed by `*`. */
   readonly name: string;
 }
 
 export interface Role {
   readonly rules: readonly Rule[];
-  /** Full names of those who have the role, such as `cert:web`. */
+  /** The identities that have the role, such as `cert:web`. */
   readonly identities: readonly string[];
 }
 
@@ -45,7 +45,7 @@ export interface Token {
   readonly createdBy: string;
 }
 
-/** A token as people refer to it. */
+/** A token with its public id. */
 export interface ListedToken extends Token {
   /** The first digits of its hash. */
   readonly id: string;
@@ -58,7 +58,7 @@ export type AccessCommand =
   | ({ readonly kind: 'put-token'; readonly hash: string } & Token)
   | { readonly kind: 'revoke-token'; readonly name: string }
   | { readonly kind: 'enforce'; readonly enforcement: Enforcement }
-  /** One more token for a name that has some. Those that had expired when it was created are removed. */
+  /** Adds a token to an existing name, and removes the name's tokens that had expired by `createdMs`. */
   | ({ readonly kind: 'renew-token'; readonly hash: string } & Token)
   | { readonly kind: 'revoke-one-token'; readonly name: string; readonly hash: string };
 
@@ -70,7 +70,7 @@ export interface AccessResult {
   readonly outcome: 'changed' | 'unchanged' | 'absent' | 'taken' | 'full';
 }
 
-/** Part of the format: a member halts at a role beyond these bounds, and refuses a further token. */
+/** Part of the format: a member halts on a role beyond these limits, and rejects excess tokens. */
 export const accessBounds = { rulesMax: 100, identitiesMax: 1_000, tokensOfNameMax: 10 } as const;
 /** Hexadecimal digits of a token's id: unique among as many tokens as a cluster can have. */
 export const tokenIdDigits = 12;
@@ -113,10 +113,10 @@ const removals: ReadonlySet<AccessCommand['kind']> = new Set([
   'enforce',
 ]);
 const nothing = new Uint8Array(0);
-/** Nobody follows the changes: who needs the rules reads the table. */
+/** Kept small: nothing watches these changes, since rules are read from the table. */
 const changesMax = 100;
 
-/** Whether a command has changed something, and whether it took a right from anybody. */
+/** A command's outcome. 'withdrawn' is a change that revoked a permission. */
 type Applied = AccessResult['outcome'] | 'withdrawn';
 
 /**
@@ -125,7 +125,7 @@ type Applied = AccessResult['outcome'] | 'withdrawn';
  *   role    by name
  *   token   by hash; name: the hashes of its tokens, one after the other, by their name
  *   setting `enforcement`; `changed` and `withdrawn`, whose revisions are those of the last change of any of this, and
- *           of the last one that took a right away
+ *           of the last one that revoked a permission
  */
 export const accessTable: Table<AccessCommand, AccessResult> = {
   name: accessTableName,
@@ -142,7 +142,7 @@ export const accessTable: Table<AccessCommand, AccessResult> = {
   },
 };
 
-/** Whether the records of a scope are there for tokens alone. */
+/** Whether a scope holds only token records. */
 export function isOfTokens(scope: string): boolean {
   return scope === 'token' || scope === 'name';
 }
@@ -160,7 +160,7 @@ export function enforcementIn(table: TableReader): Enforcement {
   return record === undefined ? 'off' : decoded(enforcementShape, record.value);
 }
 
-/** The revision at which `changed` or `withdrawn` was last true; 0: never. */
+/** The revision of the last change, or of the last revoked permission. 0 if there was none. */
 export function accessRevision(table: TableReader, what: 'changed' | 'withdrawn'): number {
   return table.get('setting', what)?.modifyRevision ?? 0;
 }
@@ -170,18 +170,18 @@ export function roleIn(table: TableReader, name: string): Role | undefined {
   return record === undefined ? undefined : decoded(roleShape, record.value);
 }
 
-/** By name. */
+/** Yields the roles, sorted by name. */
 export function* rolesIn(table: TableReader): Generator<Role & { readonly name: string }, void, undefined> {
   for (const { id: name, value } of table.records('role')) yield { name, ...decoded(roleShape, value) };
 }
 
-/** @param tokenHash As `put-token` has it. */
+/** @param tokenHash The token's SHA-256 in hexadecimal. */
 export function tokenIn(table: TableReader, tokenHash: string): Token | undefined {
   const record = table.get('token', tokenHash);
   return record === undefined ? undefined : decoded(tokenShape, record.value);
 }
 
-/** By name, the oldest token of a name first. */
+/** Yields the tokens, sorted by name and then oldest first. */
 export function* tokensIn(table: TableReader): Generator<ListedToken, void, undefined> {
   for (const { id: name } of table.records('name')) {
     for (const each of hashesOf(table, name)) {
@@ -190,7 +190,7 @@ export function* tokensIn(table: TableReader): Generator<ListedToken, void, unde
   }
 }
 
-/** @param id As `tokensIn` has it. */
+/** @param id A token id from `tokensIn`. */
 export function tokenNamed(
   table: TableReader,
   id: string,
@@ -201,7 +201,7 @@ export function tokenNamed(
   return undefined;
 }
 
-/** Of the tokens of a name, the oldest first. */
+/** The hashes of a name's tokens, oldest first. */
 function hashesOf(table: TableReader, name: string): readonly string[] {
   const digits = Buffer.from(table.get('name', name)?.value ?? nothing).toString('latin1');
   return Array.from({ length: digits.length / hashDigits }, (_, i) =>
@@ -293,7 +293,7 @@ function remove(turn: TableTurn, scope: string, id: string): Applied {
   return 'withdrawn';
 }
 
-/** Whether somebody lacks a rule that they had by this role. */
+/** Whether the change removes an identity or a rule from the role. */
 function takesAway(before: Role, after: Role): boolean {
   const ruleTexts = new Set(after.rules.map((rule) => JSON.stringify(rule)));
   const identities = new Set(after.identities);

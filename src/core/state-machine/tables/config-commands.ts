@@ -33,10 +33,10 @@ import {
 import { isNamespace } from '../names.ts';
 import type { Table } from './table.ts';
 
-/** What clients of Consul change. */
+/** Commands issued through the Consul API. */
 export type KeyCommand = StepsCommand | OpenSessionCommand | EndSessionCommand;
 
-/** Its changes are held in memory and on disk, so that watches can resume. */
+/** Size limit of the change history, which is kept in memory and on disk so that watches can resume. */
 const changeBytesMax = 64 * 1024 * 1024;
 const keyCommandShape = variant<KeyCommand>('change of keys', {
   steps: stepsShape,
@@ -44,7 +44,7 @@ const keyCommandShape = variant<KeyCommand>('change of keys', {
   'end-session': endSessionShape,
 });
 
-/** The first form begins with a namespace, which is never empty. */
+/** A ConfigCommand begins with a non-empty namespace, so an empty string marks a KeyCommand. */
 const anyCommandShape: Shape<ConfigCommand | KeyCommand> = {
   write: (writer, command) => {
     if (!('kind' in command)) return commandShape.write(writer, command);
@@ -54,7 +54,7 @@ const anyCommandShape: Shape<ConfigCommand | KeyCommand> = {
   read: (reader) => {
     const namespace = text.read(reader);
     if (namespace === '') return keyCommandShape.read(reader);
-    assert(isNamespace(namespace), 'a namespace that cannot be');
+    assert(isNamespace(namespace), 'invalid namespace name');
     return { namespace, ...changesShape.read(reader) };
   },
 };
@@ -68,8 +68,8 @@ const anyCommandShape: Shape<ConfigCommand | KeyCommand> = {
  *   total               one record, `deleted`
  *   sessions            by lease
  *   held:LEASE          by namespace and key: what a session holds
- *   delays              by namespace and key: until when no session gets it
- *   delayends           the same by time
+ *   delays              by namespace and key: the end of its lock delay
+ *   delayends           the lock delays, indexed by end time
  */
 export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | StepsResult> = {
   name: configTableName,

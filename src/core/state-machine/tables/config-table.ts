@@ -18,25 +18,25 @@ import { isNamespace } from '../names.ts';
 import { numberedId, numberIn } from './numbered-ids.ts';
 import { recordsWith, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 
-/** Part of the format: a member halts at a command beyond these bounds. */
+/** Part of the format: a member halts at a command beyond these limits. */
 export const configBounds = {
   keyBytesMax: 512,
   /** Comparisons and operations of one change. */
   operationsMax: 128,
 } as const;
 
-/** Who has made a version, from where and why. */
+/** The author of a version, with origin and reason. */
 export interface ConfigAuthor {
   readonly identity: string;
   readonly origin: string;
   readonly reason: string;
 }
 
-/** What sessions have of a key. */
+/** A key's session lock state. */
 export interface KeyHold {
   /** The lease of the session that holds it; 0: none does. */
   readonly leaseId: number;
-  /** How often a session has got it. */
+  /** How many times the key has been acquired. */
   readonly lockIndex: number;
 }
 
@@ -45,11 +45,11 @@ export interface ConfigVersion extends ConfigAuthor {
   readonly version: number;
   readonly value: Uint8Array;
   readonly flags: Uint64;
-  /** Undefined: no session has had it, and Consul's clients have given it no flags. */
+  /** Undefined if the key was never locked and no Consul client has set flags on it. */
   readonly hold: KeyHold | undefined;
   readonly isSecret: boolean;
   readonly isDeleted: boolean;
-  /** Unix ms, for people. */
+  /** Unix ms, for display only. */
   readonly timeMs: number;
 }
 
@@ -76,12 +76,12 @@ export type ConfigOperation =
       readonly isSecret: boolean;
     }
   | { readonly kind: 'delete'; readonly key: string }
-  /** Gives the key the value of this version; 0: of the last one before the present one. */
+  /** Restores the value of this version. 0 means the previous version. */
   | { readonly kind: 'restore'; readonly key: string; readonly version: number };
 
 export interface ConfigComparison {
   readonly key: string;
-  /** That the key must have; 0: it must not be there. */
+  /** The expected version. 0 means that the key must not exist. */
   readonly version: number;
 }
 
@@ -95,9 +95,9 @@ export interface ConfigCommand {
 export interface ConfigResult {
   /** Whether all comparisons held. */
   readonly succeeded: boolean;
-  /** For each operation that was made. */
+  /** One per executed operation. */
   readonly outcomes: readonly {
-    /** Of the key now; 0: there was nothing to delete or to restore. */
+    /** The key's resulting version, or 0 if there was nothing to delete or restore. */
     readonly version: number;
     readonly isChanged: boolean;
   }[];
@@ -112,9 +112,9 @@ const totalId = 'deleted';
 const nothing = new Uint8Array(0);
 
 export const keyShape = checked(text, (value) => {
-  assert(/^[!-~]+$/.test(value) && value.length <= keyBytesMax, 'a key that cannot be');
+  assert(/^[!-~]+$/.test(value) && value.length <= keyBytesMax, 'invalid key name');
 });
-export const namespaceShape = checked(text, (value) => assert(isNamespace(value), 'a namespace that cannot be'));
+export const namespaceShape = checked(text, (value) => assert(isNamespace(value), 'invalid namespace name'));
 /** 0 to 2^64-1. */
 export const wideNumber: Shape<Uint64> = {
   write: (writer, value) => {
@@ -140,7 +140,7 @@ const operations = checked(
   ),
   (all) => assert(new Set(all.map((each) => each.key)).size === all.length, 'a change writes a key twice'),
 );
-/** Of a command, behind its namespace. */
+/** The fields of a command after its namespace. */
 export const changesShape = fields<Omit<ConfigCommand, 'namespace'>>({
   compare: listOf(fields<ConfigComparison>({ key: keyShape, version: varint }), operationsMax),
   then: operations,
@@ -156,7 +156,7 @@ export const resultShape = fields<ConfigResult>({
   succeeded: flag,
   outcomes: listOf(fields({ version: varint, isChanged: flag }), operationsMax),
 });
-/** Of every version. */
+/** The fields that every version has. */
 const commonShape = fields<Omit<ConfigVersion, 'hold' | 'flags'> & { readonly flags: number }>({
   version: varint,
   flags: varint,
@@ -168,7 +168,7 @@ const commonShape = fields<Omit<ConfigVersion, 'hold' | 'flags'> & { readonly fl
   reason: text,
   value: bytes,
 });
-/** Stands behind it where there is a hold. */
+/** Follows the common fields if the version has lock state. */
 const heldShape = fields<KeyHold & Pick<ConfigVersion, 'flags'>>({
   flags: wideNumber,
   leaseId: varint,
@@ -186,23 +186,22 @@ const versionShape: Shape<ConfigVersion> = {
     return { ...version, flags, hold };
   },
 };
-/** A version in the list of the former ones. */
+/** An entry in a key's version history. */
 interface Former {
   readonly createRevision: number;
-  /** Of this version. */
+  /** The revision that wrote this version. */
   readonly modifyRevision: number;
   readonly version: Uint8Array;
 }
 const formerShape = fields<Former>({ createRevision: varint, modifyRevision: varint, version: bytes });
-/** What is kept of deleted keys. */
+/** Totals for deleted keys. */
 interface Deleted {
   readonly bytes: number;
-  /** The highest version of a key that was forgotten. A new key begins behind it: no comparison mistakes the two. */
+  /** The highest version of any purged key. New keys start above it, so a stale comparison cannot match. */
   readonly versionMax: number;
 }
 const deletedShape = fields<Deleted>({ bytes: varint, versionMax: varint });
 
-/** Makes the changes of a command. */
 export function changeKeys(turn: TableTurn, command: ConfigCommand): ConfigResult {
   const { compare, namespace: within, otherwise, then } = command;
   const succeeded = compare.every(({ key: name, version }) => {
@@ -230,12 +229,12 @@ export function configKeyIn(table: TableReader, namespace: string, name: string)
   return record && configKeyOf(record);
 }
 
-/** A present key. */
+/** Decodes the record of an existing key. */
 export function configKeyOf({ createRevision, id, modifyRevision, value }: TableRecord): ConfigKey {
   return { key: id, createRevision, modifyRevision, ...configVersionOf(value) };
 }
 
-/** In byte order. Not to be changed meanwhile. */
+/** Yields keys in byte order. Do not modify the table while iterating. */
 export function* configKeysIn(
   table: TableReader,
   namespace: string,
@@ -254,7 +253,7 @@ export function configVersionsIn(table: TableReader, ofNamespace: string, name: 
   return present === undefined ? former : [...former, present];
 }
 
-/** The value of a present key in a restored state, where leases have other ids. */
+/** Remaps the lease id in a key's record for a restored cluster. */
 export function withLeaseOfHold(value: Uint8Array, leaseIdOf: (former: number) => number): Uint8Array {
   const version = configVersionOf(value);
   const { hold } = version;
@@ -262,7 +261,7 @@ export function withLeaseOfHold(value: Uint8Array, leaseIdOf: (former: number) =
   return encoded(versionShape, { ...version, hold: { ...hold, leaseId: leaseIdOf(hold.leaseId) } });
 }
 
-/** A record or a change of the table as a version. */
+/** Decodes the value of a table record or change. */
 export function configVersionOf(value: Uint8Array): ConfigVersion {
   return decodeStrictly('version of a key', value, (reader) => versionShape.read(reader));
 }
@@ -273,7 +272,7 @@ function operate(turn: TableTurn, within: string, operation: ConfigOperation): K
   return content === undefined ? { version: 0, isChanged: false } : writeKey(turn, within, operation.key, content);
 }
 
-/** Gives a key a new version, and says who has made it. */
+/** Writes a new version of a key and records its author. */
 export function writeKey(turn: TableTurn, within: string, name: string, content: KeyContent): KeyOutcome {
   const { actor: identity, origin, reason } = turn.author;
   const scope = configScope(within);
@@ -297,7 +296,7 @@ export function writeKey(turn: TableTurn, within: string, name: string, content:
     turn.put(scope, name, written, '');
     return { version, isChanged: true };
   }
-  // Who follows the keys learns from the cause who has deleted it.
+  // The cause tells watchers who deleted the key.
   const modifyRevision = turn.remove(scope, name, identity);
   if (!isKept && former.length === 0) {
     const total = totalOf(turn);
@@ -310,8 +309,8 @@ export function writeKey(turn: TableTurn, within: string, name: string, content:
 }
 
 /**
- * Whether clients of Consul lock with the key: it is no setting. A session may write it every few seconds, so it keeps
- * no former versions. Some locks show only by their flags.
+ * Whether Consul clients use the key as a lock instead of a setting. A session may write it every few seconds, so it
+ * has no version history. Some locks can only be recognized by their flags.
  */
 export function isLock({ flags, hold }: Pick<ConfigVersion, 'flags' | 'hold'>): boolean {
   return hold !== undefined && (hold.lockIndex > 0 || isLockFlags(flags));
@@ -334,7 +333,10 @@ function noteHold(turn: TableTurn, id: string, before: KeyHold | undefined, afte
   if (present !== 0) turn.put(heldScope(present), id, nothing, '');
 }
 
-/** A value is moved from the key to its versions. A deletion may make others go, which takes a quarter of the time. */
+/**
+ * Estimates the work. A write moves the old value to the history. A deletion may also purge other versions, at a
+ * quarter of the cost per byte.
+ */
 export function movedBytes(
   table: TableReader,
   within: string,
@@ -356,7 +358,7 @@ type KeyOutcome = ConfigResult['outcomes'][number];
 
 export const deletedKey: KeyContent = { value: nothing, flags: 0, isSecret: false, isDeleted: true, hold: undefined };
 
-/** What a key gets; undefined: there is nothing to delete or to restore. A session keeps its key. */
+/** Returns the key's new content, or undefined if there is nothing to delete or restore. Keeps any lock. */
 function contentOf(
   operation: ConfigOperation,
   before: ConfigVersion | undefined,
@@ -364,7 +366,7 @@ function contentOf(
 ): KeyContent | undefined {
   const hold = before?.hold;
   if (operation.kind === 'put') {
-    // Who writes a key of Consul's clients rarely knows of their flags.
+    // Preserve flags set by Consul clients, which other writers rarely know about.
     const flags = hold !== undefined && operation.flags === 0 ? (before?.flags ?? 0) : operation.flags;
     return { ...operation, flags, hold, isDeleted: false };
   }
@@ -394,7 +396,7 @@ function keep(turn: TableTurn, within: string, name: string, version: number, fo
   turn.put(versionsScope(within), numberedId(name, version), encoded(formerShape, former), '');
 }
 
-/** Remembers a deletion, and forgets the keys that were deleted first if there are too many. */
+/** Records a deletion, and purges the oldest deleted keys if a limit is exceeded. */
 function noteDeleted(turn: TableTurn, revision: number, within: string, name: string): void {
   const kept = formerVersions(turn, within, name).reduce((sum, { former }) => sum + former.version.length, 0);
   turn.put(deletedScope, deletedId(revision, within, name), encoded(varint, kept), '');
@@ -410,7 +412,7 @@ function noteDeleted(turn: TableTurn, revision: number, within: string, name: st
   }
 }
 
-/** The key is there again, or forgotten with this version. */
+/** Removes a tombstone because the key was recreated, or purged at `version`. */
 function notDeleted(turn: TableTurn, id: string, version: number = 0): void {
   const record = must(turn.get(deletedScope, id), 'a deleted key');
   const kept = decodeStrictly('size of a deleted key', record.value, (reader) => varint.read(reader));

@@ -20,7 +20,7 @@ export type ServiceName = Pick<InstanceName, 'namespace' | 'service'>;
 
 /** A drain of a service. */
 export interface ServiceDrain extends Drain, ServiceName {
-  /** By replicated time; 0: never. */
+  /** Expiry in replicated time, or 0 for none. */
   readonly endsAtMs: number;
 }
 
@@ -30,11 +30,11 @@ export type DrainCommand =
       readonly selector: DrainSelector;
       readonly reason: string;
       readonly identity: string;
-      /** 0: it does not end by itself. */
+      /** 0 means no expiry. */
       readonly ttlMs: number;
     } & ServiceName)
   | ({ readonly kind: 'remove'; readonly selector: DrainSelector } & ServiceName)
-  /** Void if an operator has changed the drain since. */
+  /** Ignored if an operator has changed the drain since. */
   | ({ readonly kind: 'expire'; readonly selector: DrainSelector; readonly endsAtMs: number } & ServiceName);
 
 export interface DrainResult {
@@ -57,12 +57,12 @@ const commandShape = variant<DrainCommand>('change of a drain', {
 const resultShape = fields<DrainResult>({ outcome: word(['changed', 'absent'], 'outcome') });
 const recordShape = fields<{ endsAtMs: number; drain: Uint8Array }>({ endsAtMs: varint, drain: bytes });
 
-/** What operators have taken out. Which drain covers an instance is part of its condition: see apply-condition.ts. */
+/** Drains requested by operators. An instance's condition names its drain: see apply-condition.ts. */
 export const drainTable: Table<DrainCommand, DrainResult> = {
   name: drainTableName,
   commands: commandShape,
   results: resultShape,
-  // Nobody follows the changes: watchers see them in the instances.
+  // Nothing watches these changes: watchers see drains on the instances.
   changesMax: 100,
   onlyRemoves: ({ kind }) => kind !== 'put',
   apply: (turn, command) => ({ outcome: change(turn, command) ? 'changed' : 'absent' }),
@@ -76,7 +76,7 @@ export function decodeDrainResult(result: Uint8Array): DrainResult {
   return decodeStrictly('result of a drain', result, (reader) => resultShape.read(reader));
 }
 
-/** Of one service. */
+/** Yields the drains of one service. */
 export function* drainsOf(
   table: TableReader,
   namespace: string,
@@ -87,7 +87,7 @@ export function* drainsOf(
   }
 }
 
-/** Of all services, in the order of their names. */
+/** Yields all drains, ordered by service name. */
 export function* allDrains(table: TableReader): Generator<ServiceDrain, void, undefined> {
   for (const { id, value } of table.records(scope)) {
     const [namespace = '', name = ''] = id.split('/', 2);
@@ -99,7 +99,7 @@ export function* allDrains(table: TableReader): Generator<ServiceDrain, void, un
 export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Array): Uint8Array | undefined {
   const prefix = prefixOf(name);
   const [first] = table.records(scope, prefix);
-  // Most services have none, and each registration passes here.
+  // Fast path: this runs for every registration, and most services have no drains.
   if (first?.id.startsWith(prefix) !== true) return undefined;
   const place = placeOf(spec);
   const values = { all: '', id: name.id, version: place.version, zone: place.zone };
@@ -129,7 +129,7 @@ function change(turn: TableTurn, command: DrainCommand): boolean {
   return true;
 }
 
-/** Whether this drain without an end is there already. */
+/** Whether an identical drain without an expiry already exists. */
 function isRepeat(record: TableRecord | undefined, { identity, reason }: Pick<Drain, 'identity' | 'reason'>): boolean {
   if (record === undefined) return false;
   const drain = drainIn(record.value);

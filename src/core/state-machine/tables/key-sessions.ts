@@ -13,17 +13,17 @@ import {
 import type { TableHistory, TableSize } from '../interfaces.ts';
 import type { TableReader, TableRecord, TableTurn } from './table.ts';
 
-/** A session of Consul's clients: a lease that may hold keys. */
+/** A Consul session: a lease that can lock keys. */
 export interface KeySession {
   readonly leaseId: number;
   readonly namespace: string;
-  /** Its lease lives twice as long. 0: until the session is destroyed, since the leader renews its lease. */
+  /** The lease's TTL is twice this. With 0, the leader renews the lease until the session is destroyed. */
   readonly ttlMs: number;
-  /** After its end nobody gets its keys for so long. */
+  /** How long its keys cannot be acquired after the session ends. */
   readonly lockDelayMs: number;
-  /** Its end deletes its keys. Otherwise it releases them. */
+  /** Whether its keys are deleted, instead of released, when the session ends. */
   readonly deletesKeys: boolean;
-  /** JSON: what else its client has said of it. */
+  /** The remaining client-supplied fields, as JSON. */
   readonly about: string;
 }
 
@@ -31,7 +31,7 @@ export interface OpenedKeySession extends KeySession {
   readonly createRevision: number;
 }
 
-/** Takes from an ended session what it has, as much as one revision may change. Without effect in another term. */
+/** Releases as many keys of an ended session as fit into one revision. Ignored in another term. */
 export interface EndSessionCommand {
   readonly kind: 'end-session';
   readonly leaseId: number;
@@ -43,7 +43,7 @@ export type OpenSessionCommand = { readonly kind: 'open-session' } & KeySession;
 const sessionsScope = 'sessions';
 const delaysScope = 'delays';
 const delayEndsScope = 'delayends';
-/** Of a session without a time to live, which the leader renews. */
+/** Lease TTL for a session without a TTL. The leader renews it. */
 const endlessLeaseMs = 60_000;
 const numberDigits = 16;
 const nothing = new Uint8Array(0);
@@ -56,26 +56,26 @@ export const endSessionShape = fields<Omit<EndSessionCommand, 'kind'>>({ leaseId
 /** The scope of the feed for all sessions. */
 export const keySessionsScope = sessionsScope;
 
-/** The keys of the table alone. */
+/** The size of the table, with sessions excluded from the record count. */
 export function sizeOfKeys(table: Pick<TableHistory, 'count' | 'size'>): TableSize {
   const { bytes, followed } = table.size;
   return { bytes, followed: followed - table.count(sessionsScope) };
 }
 
-/** Also one whose lease has ended, until its keys are free. */
+/** Also finds a session whose lease has ended, until its keys are released. */
 export function keySessionIn(table: TableReader, leaseId: number): OpenedKeySession | undefined {
   const record = table.get(sessionsScope, idOf(leaseId));
   return record && { leaseId, createRevision: record.createRevision, ...sessionOf(record.value) };
 }
 
-/** By their leases, behind one of them. Not to be changed meanwhile. */
+/** Yields the sessions after `afterLeaseId` by lease id. Do not modify the table while iterating. */
 export function* keySessionsIn(table: TableReader, afterLeaseId = 0): Generator<OpenedKeySession, void, undefined> {
   for (const { createRevision, id, value } of table.records(sessionsScope, idOf(afterLeaseId))) {
     yield { leaseId: Number(id), createRevision, ...sessionOf(value) };
   }
 }
 
-/** Returns whether the lease is there. */
+/** Returns false if the lease is not live. */
 export function openSession(turn: TableTurn, { leaseId, ...session }: OpenSessionCommand): boolean {
   if (!turn.isLeaseLive(leaseId)) return false;
   turn.put(sessionsScope, idOf(leaseId), encoded(sessionShape, session), '');
@@ -100,10 +100,10 @@ export function endSession(turn: TableTurn, { leaseId, term }: EndSessionCommand
 }
 
 /**
- * A record in a restored state, where leases have other ids. So nobody can renew a session, and it ends with its lease,
- * also one that would stay until it is destroyed.
+ * Remaps a record's lease ids for a restored cluster. Clients can then no longer renew their sessions, so every session
+ * ends with its lease, even one that had no TTL.
  *
- * @param leaseIdOf Its present id.
+ * @param leaseIdOf Maps an old lease id to the new one.
  */
 export function restoredKeyRecord(
   { id, scope, value }: Pick<TableRecord, 'scope' | 'id' | 'value'>,
@@ -126,7 +126,7 @@ export function leaseMsOf({ ttlMs }: Pick<KeySession, 'ttlMs'>): number {
   return 2 * ttlMs < ttlMsMax ? 2 * ttlMs : ttlMsMax;
 }
 
-/** Nobody gets the key yet, since the session that held it has ended a moment ago. */
+/** Whether the key is still in the lock delay of an ended session. */
 export function isDelayed(turn: TableTurn, namespace: string, key: string): boolean {
   const record = turn.get(delaysScope, `${namespace}/${key}`);
   return record !== undefined && endOf(record.value) > turn.replicatedMs;
@@ -153,7 +153,7 @@ function delay(turn: TableTurn, id: string, endMs: number): void {
   turn.put(delayEndsScope, `${idOf(endMs)}/${id}`, nothing, '');
 }
 
-/** Those that are over, the first ones first. */
+/** Removes expired lock delays, oldest first. */
 function forgetDelays(turn: TableTurn, countMax: number): void {
   const over: string[] = [];
   for (const { id } of turn.records(delayEndsScope)) {

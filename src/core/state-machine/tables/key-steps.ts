@@ -21,7 +21,7 @@ import { recordsWith, type TableReader, type TableTurn } from './table.ts';
 /** Part of the format. */
 export const stepBounds = {
   stepsMax: configBounds.operationsMax,
-  /** Keys that one change reads or deletes by their beginnings, and the bytes of what it reads. */
+  /** Limits on the keys that a transaction reads or deletes by prefix, and on the bytes that it reads. */
   rowsMax: 1_000,
   readBytesMax: 1024 * 1024,
   /** Keys that all prefixes of a transaction match together, counting repeats; from feature level 9 on. */
@@ -39,17 +39,16 @@ interface Written {
   readonly flags: Uint64;
 }
 
-/** A read, a condition or a write. A write keeps what clients of Consul know nothing of, such as `isSecret`. */
+/** A read, condition or write. Writes preserve fields that Consul does not have, such as `isSecret`. */
 export type KeyStep =
   | ({ readonly kind: 'set' } & Written)
-  /** Only if this revision has changed the key last; 0: only if there is none. */
+  /** Check-and-set on the modify revision. 0 means that the key must not exist. */
   | ({ readonly kind: 'set-at'; readonly revision: number } & Written)
-  /** The session of the lease gets the key, or keeps it. */
+  /** Acquires the key for the lease's session, which may already hold it. */
   | ({ readonly kind: 'lock'; readonly leaseId: number } & Written)
   | ({ readonly kind: 'unlock'; readonly leaseId: number } & Written)
   | { readonly kind: 'get'; readonly key: string }
   | { readonly kind: 'get-if-there'; readonly key: string }
-  /** All that begin like this. */
   | { readonly kind: 'get-all'; readonly prefix: string }
   | { readonly kind: 'check-at'; readonly key: string; readonly revision: number }
   /** 0: no session holds the key. */
@@ -59,13 +58,13 @@ export type KeyStep =
   | { readonly kind: 'delete-all'; readonly prefix: string }
   | { readonly kind: 'delete-at'; readonly key: string; readonly revision: number };
 
-/** Steps in order, each on what those before it have made. All are made, or none. */
+/** An atomic transaction. Steps run in order, and each sees the effects of the earlier ones. */
 export interface StepsCommand {
   readonly kind: 'steps';
   readonly namespace: string;
-  /** Before this replicated time no session gets a key that is free. */
+  /** No free key can be acquired before this replicated time. */
   readonly locksFromMs: number;
-  /** Lower revisions count as this one: a restored cluster shows them so. */
+  /** Lower revisions count as this one, as a restored cluster reports them. */
   readonly revisionMin: number;
   readonly steps: readonly KeyStep[];
 }
@@ -82,31 +81,31 @@ const problems = [
   'too-much',
 ] as const;
 
-/** Why a step was not made. */
+/** Why a step failed. */
 export interface StepFailure {
-  /** Its place, from 0. */
+  /** Zero-based index of the step. */
   readonly step: number;
   readonly problem: (typeof problems)[number];
-  /** What the problem has in brackets; otherwise 0. */
+  /** The value named in brackets in `problems`, or 0. */
   readonly found: number;
 }
 
 /** A key as a step has left or found it. */
 export interface StepRow extends Written, KeyHold {
   readonly step: number;
-  /** Revisions; 0: that of this very change. */
+  /** In both revisions, 0 stands for this transaction's revision. */
   readonly createRevision: number;
   readonly modifyRevision: number;
 }
 
 export interface StepsResult {
-  /** Empty: all steps were made. */
+  /** Empty if all steps succeeded. */
   readonly failures: readonly StepFailure[];
-  /** Of reads with their values, of others without. A key that is not there has none. */
+  /** Only reads include values. Absent keys have no row. */
   readonly rows: readonly StepRow[];
 }
 
-/** What Rollcall keeps beside settings: clients of Consul would take it for more of them. */
+/** Rollcall's auxiliary keys, which Consul clients would mistake for settings. */
 export const ownKeys = /(?:^|\/)\.(?:schema|next)$/;
 
 const written = { key: keyShape, value: bytes, flags: wideNumber };
@@ -149,7 +148,7 @@ export const stepsResultShape = fields<StepsResult>({
   ),
 });
 
-/** Makes all steps, or says what is wrong with some. */
+/** Applies all steps, or none if any fails. */
 export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
   const { locksFromMs, namespace } = command;
   const isGiven = (name: string): boolean => turn.replicatedMs >= locksFromMs && !isDelayed(turn, namespace, name);
@@ -201,7 +200,7 @@ export function stepBytes(table: TableReader, { namespace, steps }: StepsCommand
 }
 
 interface Conditions {
-  /** Whether a free key may be given to a session. */
+  /** Whether a free key may be acquired. */
   readonly isGiven: (key: string) => boolean;
   readonly isLive: (leaseId: number) => boolean;
   /** Whether the first exceeded limit ends the evaluation. */
@@ -210,7 +209,7 @@ interface Conditions {
 
 type DraftKey = KeyContent & Pick<ConfigKey, 'createRevision' | 'modifyRevision'>;
 
-/** What steps make of the keys of a namespace, before any of it counts. */
+/** A transaction's uncommitted changes to the keys of a namespace. */
 class KeysDraft {
   /** By key; undefined: it is deleted. */
   readonly changed = new Map<string, DraftKey | undefined>();
@@ -255,13 +254,13 @@ class KeysDraft {
     else if (present !== undefined) this.changed.set(step.key, undefined);
   }
 
-  /** What is wrong with a step, and the number that was found. */
+  /** Returns why a step fails, with the value that was found. */
   #failureOf(step: StepOfKey, present: DraftKey | undefined): readonly [StepFailure['problem'], number] | undefined {
     const holder = present?.hold?.leaseId ?? 0;
     const last = present?.modifyRevision ?? 0;
     const { revisionMin } = this.#command;
     const revision = last === 0 || last > revisionMin ? last : revisionMin;
-    // What this very change has written has no revision yet, so none is it.
+    // A key written by this transaction has no revision yet, so no revision matches it.
     const isAt = (wanted: number): boolean => wanted !== 0 && wanted === revision;
     switch (step.kind) {
       case 'get':
@@ -322,7 +321,7 @@ class KeysDraft {
     if (this.#failures.at(-1)?.step !== step) this.#failures.push({ step, problem: 'too-much', found: 0 });
   }
 
-  /** In byte order. One above the maximum tells that there are too many. */
+  /** Returns the matching keys in byte order. One more than the maximum signals an overflow. */
   #namesWith(start: string): readonly string[] {
     const added = [...this.changed].filter(([name, content]) => {
       return content !== undefined && content.createRevision === 0 && name.startsWith(start) && !ownKeys.test(name);
@@ -361,7 +360,7 @@ type StepOfKey = Extract<KeyStep, { readonly key: string }>;
 const nothing = new Uint8Array(0);
 const noHold: KeyHold = { leaseId: 0, lockIndex: 0 };
 
-/** Undefined where neither a session nor flags need a place in the record. */
+/** Returns undefined if the record needs to store neither a session nor flags. */
 function holdAfter(step: Extract<KeyStep, Written>, before: KeyHold | undefined): KeyHold | undefined {
   const { leaseId, lockIndex } = before ?? noHold;
   if (step.kind === 'lock') return { leaseId: step.leaseId, lockIndex: lockIndex + Number(leaseId === 0) };

@@ -4,7 +4,7 @@ import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { numberedId } from './numbered-ids.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 
-/** Part of the format: a member halts at a command beyond these bounds. */
+/** Part of the format: a member halts at a command beyond these limits. */
 export const lockBounds = { nameBytesMax: 512 } as const;
 
 export interface LockName {
@@ -12,18 +12,18 @@ export interface LockName {
   readonly name: string;
 }
 
-/** Who has a lock, or waits for it. */
+/** A lock's holder or waiter. */
 export interface LockOwner {
   readonly leaseId: number;
   readonly identity: string;
   readonly origin: string;
   readonly reason: string;
-  /** When it got the lock, or its place in the queue: Unix ms, for people. */
+  /** When it acquired the lock or joined the queue. Unix ms, for display only. */
   readonly timeMs: number;
 }
 
 export interface HeldLock extends LockName {
-  /** The revision at which its holder got it. */
+  /** The fencing token: the revision at which the lock was acquired. */
   readonly fence: number;
   readonly holder: LockOwner;
 }
@@ -31,28 +31,28 @@ export interface HeldLock extends LockName {
 export type LockCommand =
   | ({
       readonly kind: 'lock';
-      /** Tells the calls of a lease apart: the last one has its place in the queue. */
+      /** Distinguishes calls on the same lease. The latest call owns the queue position. */
       readonly call: number;
-      /** False: only if it is free. */
+      /** If false, fails instead of waiting for a held lock. */
       readonly waits: boolean;
     } & Omit<LockOwner, 'timeMs'> &
       LockName)
-  /** Gives up a lock, or a place in its queue. `call` 0: whichever call it was; otherwise void for another one. */
+  /** Releases a lock or leaves its queue. A non-zero `call` must match, or the command is ignored. */
   | ({ readonly kind: 'unlock'; readonly leaseId: number; readonly call: number } & LockName)
-  /** Takes from an ended lease what it has. Without effect in another term. */
+  /** Releases the locks and queue positions of an ended lease. Ignored in another term. */
   | { readonly kind: 'release'; readonly leaseId: number; readonly term: number };
 
-/** What a lease has of a lock. */
+/** A lease's claim on a lock. */
 export interface LockShare {
-  /** The last call for it. */
+  /** The latest call that requested the lock. */
   readonly call: number;
-  /** False: it waits. */
+  /** False while waiting. */
   readonly isHeld: boolean;
 }
 
 export interface LockResult {
   readonly outcome: 'held' | 'waiting' | 'taken' | 'released' | 'absent' | 'lease-absent';
-  /** Of a lock that is held now; otherwise 0. */
+  /** The fencing token if the lock is now held, otherwise 0. */
   readonly fence: number;
 }
 
@@ -63,7 +63,7 @@ const leaseScopeStart = 'lease:';
 
 const owner = { leaseId: varint, identity: text, origin: text, reason: text };
 const name = checked(text, (value) => {
-  assert(/^[!-~]+$/.test(value) && value.length <= lockBounds.nameBytesMax, 'a lock that cannot be');
+  assert(/^[!-~]+$/.test(value) && value.length <= lockBounds.nameBytesMax, 'invalid lock name');
 });
 const lock = { namespace: text, name };
 const commandShape = variant<LockCommand>('change of a lock', {
@@ -115,10 +115,9 @@ export function leaseScope(leaseId: number): string {
 }
 
 /**
- * A record in a restored state, where leases have other ids. Undefined: it is left out. Only holders stay: the calls of
- * those who waited have ended.
+ * Remaps a record's lease ids for a restored cluster. Returns undefined for waiters, whose calls have ended.
  *
- * @param leaseIdOf Its present id.
+ * @param leaseIdOf Maps an old lease id to the new one.
  */
 export function restoredLock(
   { id, scope, value }: Pick<TableRecord, 'scope' | 'id' | 'value'>,
@@ -145,7 +144,7 @@ export function lockIn(table: TableReader, of: LockName): HeldLock | undefined {
   return record && { ...of, fence: record.modifyRevision, holder: ownerOf(record.value) };
 }
 
-/** Those of a namespace that begin with a prefix, in byte order. Not to be changed meanwhile. */
+/** Yields a namespace's locks with a prefix, in byte order. Do not modify the table while iterating. */
 export function* locksIn(
   table: TableReader,
   namespace: string,
@@ -159,7 +158,7 @@ export function* locksIn(
   }
 }
 
-/** Who waits for a lock, the next one first. */
+/** Yields a lock's waiters in queue order. */
 export function* waitersIn(table: TableReader, of: LockName): Generator<LockOwner, void, undefined> {
   for (const { waiter } of queueOf(table, idOf(of))) yield waiter;
 }
@@ -176,16 +175,16 @@ export function countLocks(table: { count(scope: string): number }): {
   return { held: table.count(heldScope), waiting: table.count(queueScope) };
 }
 
-/** Somewhere among all holders and waiters. */
+/** A cursor over all holders and waiters. */
 export interface LockPlace {
   readonly scope: string;
   readonly id: string;
 }
 
-/** Before the first of them. */
+/** The initial cursor. */
 export const firstPlace: LockPlace = { scope: heldScope, id: '' };
 
-/** The leases of those who hold locks or wait behind a place, and where to go on; undefined: there are no others. */
+/** Returns a page of the lease ids of holders and waiters, and the next cursor (undefined at the end). */
 export function leasesWithLocks(
   table: TableReader,
   { id: afterId, scope }: LockPlace,
@@ -234,14 +233,14 @@ function release(turn: TableTurn, { leaseId, term }: Extract<LockCommand, { kind
 /** Takes a lease out of the queue of a lock; if it held the lock, the next waiter whose lease lives gets it. */
 function giveUp(turn: TableTurn, leaseId: number, id: string): void {
   const share = turn.get(leaseScope(leaseId), id);
-  assert(share !== undefined, 'a lease gives up what it has');
+  assert(share !== undefined, 'lease neither holds nor awaits the lock');
   turn.remove(leaseScope(leaseId), id, '');
   if (!shareOf(share.value).isHeld) {
     turn.remove(queueScope, numberedId(id, share.createRevision), '');
     return;
   }
   for (const { place, waiter } of queueOf(turn, id)) {
-    // What an ended lease waits for is taken from it by a command of its own.
+    // A separate `release` command removes the waiters of ended leases.
     if (!turn.isLeaseLive(waiter.leaseId)) continue;
     const next = turn.get(leaseScope(waiter.leaseId), id);
     assert(next !== undefined, 'a waiter without its lease');

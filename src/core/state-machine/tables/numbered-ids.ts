@@ -1,7 +1,7 @@
 /*
- * Ids that are a name, `~` and 16 digits, such as the versions of a key. In their byte order, those of `app~1` would
- * stand between those of `app`. In memory a space takes the place of the `~`, which sorts before every character of a
- * name: so the numbers of one name are next to each other.
+ * Ids made of a name, `~` and 16 digits, such as the versions of a key. In byte order, the ids of `app~1` would
+ * interleave with those of `app`. In memory the `~` is replaced by a space, which sorts before every character of a
+ * name, so the ids of one name are adjacent.
  */
 const separator = '~';
 const sortSeparator = ' ';
@@ -15,7 +15,7 @@ export function numberIn(id: string): number {
   return Number(id.slice(-digits));
 }
 
-/** By which an id is sorted in memory. */
+/** Returns the id's in-memory sort key. */
 export function sortKeyOf(id: string): string {
   return id === '' ? '' : `${id.slice(0, -digits - 1)}${sortSeparator}${id.slice(-digits)}`;
 }
@@ -24,7 +24,7 @@ export function idOfSortKey(key: string): string {
   return `${key.slice(0, -digits - 1)}${separator}${key.slice(-digits)}`;
 }
 
-/** What the sort keys of all numbers of a name begin with, and no others do. */
+/** The sort key prefix shared by exactly the ids of this name. */
 export function sortKeysOf(name: string): string {
   return `${name}${sortSeparator}`;
 }

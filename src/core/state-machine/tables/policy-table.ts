@@ -45,7 +45,7 @@ export interface RemotePolicy {
   readonly gateway: string;
 }
 
-/** What operators have ordered for the calls to a service. A service has at most one policy of each kind. */
+/** An operator's rule for calls to a service. A service has at most one policy of each kind. */
 export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy;
 
 export interface PolicyRecord<Kind extends Policy = Policy> extends ServiceName {
@@ -69,10 +69,10 @@ export interface PolicyResult {
 }
 
 export const policyTableName = 'policies';
-/** Those of services. */
+/** The kinds that apply to services. */
 export const policyKinds = ['route', 'tls', 'fallback'] as const satisfies readonly Policy['kind'][];
 export const policyBounds = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
-/** In place of a service: a fallback for all of a namespace that have none of their own. */
+/** Wildcard service name: its fallback applies to every service in the namespace without its own. */
 export const allServices = '*';
 
 const policyShape = variant<Policy>('policy', {
@@ -139,14 +139,14 @@ export function policyOf<Kind extends Policy['kind']>(
   return record === undefined || isEmptyPolicy(record.policy) ? undefined : (record as OfKind<Kind>);
 }
 
-/** In the order of the services. Routes that were removed are empty until their marks are gone. */
+/** Yields policies ordered by service. Removed routes appear as empty until their marks are gone. */
 export function* policiesOf<Kind extends Policy['kind']>(table: TableReader, kind: Kind): Generator<OfKind<Kind>> {
   for (const { id, modifyRevision, value } of table.records(kind)) {
     yield recordOf(id, value, modifyRevision) as OfKind<Kind>;
   }
 }
 
-/** What was ordered for a service, as far as the table remembers it: the latest first. Removals are empty policies. */
+/** The retained policy changes of a service, newest first. Removals appear as empty policies. */
 export function policyHistory(table: TableHistory, name: ServiceName): PolicyRecord[] {
   const changes = policyKinds.flatMap((kind) => [...table.changes(kind, table.floor, Number.MAX_SAFE_INTEGER)]);
   return changes
@@ -154,9 +154,9 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
     .sort((a, b) => b.revision - a.revision);
 }
 
-/** The part of an instance in the route of its service, as rollcall.v1.RouteMark; undefined: there is no route. */
+/** The instance's share of its service's route, as rollcall.v1.RouteMark. Undefined without a route. */
 export function routeMarkFor(table: TableReader, name: ServiceName, spec: Uint8Array): Uint8Array | undefined {
-  // Each registration passes here.
+  // Fast path: this runs for every registration.
   const shares = table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;
   if (shares === undefined) return undefined;
   const { version } = placeOf(spec);
@@ -173,7 +173,7 @@ function set(turn: TableTurn, name: ServiceName, policy: Policy): boolean {
   const isRemoval = isEmptyPolicy(policy);
   if (isRemoval && !existed) return false;
   const { actor: identity, reason } = turn.author;
-  // A removal is put too, so that the history says who ordered it.
+  // A removal is also written as a put, so that the history records its author.
   turn.put(policy.kind, idOf(name), encoded(recordShape, { policy, identity, reason, timeMs: turn.wallMs }), '');
   if (isRemoval && policy.kind !== 'route') turn.remove(policy.kind, idOf(name), '');
   return existed;

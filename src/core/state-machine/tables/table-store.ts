@@ -11,12 +11,12 @@ import { SortedStrings } from '../collections/sorted-strings.ts';
 import type { Table, TableChange, TableReader, TableRecord, TableTurn } from './table.ts';
 import type { StateMachineBounds } from '../types.ts';
 
-/** With each change at most so many old ones are forgotten. */
+/** Maximum number of old changes trimmed per new change. */
 const forgottenMax = 2;
 const nothing = new Uint8Array(0);
 
 type Stored = Omit<TableRecord, 'scope' | 'id'>;
-/** Of each table: its own value, and the revisions. */
+/** The stored form of every table record: its revisions and the table's own value. */
 export const recordShape = fields<Stored>({ createRevision: varint, modifyRevision: varint, value: bytes });
 
 /** `hadValue` and `hasValue` tell an absent value from an empty one. */
@@ -41,7 +41,7 @@ const changeShape = fields<StoredChange>({
   after: bytes,
 });
 
-/** What the entry that is being applied gives to the tables. */
+/** The context that tables get from the entry being applied. */
 export interface TableEntry {
   readonly wallMs: number;
   readonly term: number;
@@ -51,16 +51,16 @@ export interface TableEntry {
   isLeaseLive(leaseId: number): boolean;
   /** The last revision so far. */
   readonly revision: number;
-  /** The present command has made so many changes of records, in a revision of its own. */
+  /** Reports how many records the current command changed, in a revision of its own. */
   changeRecords(changes: number): void;
 }
 
-/** What one command changes. Nothing of it counts before the whole command is known to fit into one revision. */
+/** One command's changes. They are committed only if all of them fit into one revision. */
 interface Draft {
   readonly revision: number;
-  /** What the changed records were, by scope and id. */
+  /** Previous values of the changed records, by scope and id. */
   readonly before: Map<string, Pick<TableRecord, 'scope' | 'id'> & { readonly stored: Uint8Array | undefined }>;
-  /** For those who follow the table. */
+  /** Changes for the table's watchers. */
   readonly followed: { readonly scope: string; readonly change: Uint8Array }[];
   changes: number;
   isTooLarge: boolean;
@@ -84,12 +84,12 @@ export class TableStore {
     return this.of(name).apply(command, entry);
   }
 
-  /** Before a load: what readers have seen of another cluster tells nothing about this one. */
+  /** Raises the history floor before a load, since revisions that readers saw in another cluster do not apply. */
   forgetBefore(revision: number): void {
     for (const table of this.#tables.values()) table.forgetBefore(revision);
   }
 
-  /** Throws InvariantError where this build has no such table: the feature level of a table keeps its commands away. */
+  /** Throws InvariantError for an unknown table. Feature levels keep its commands from reaching this build. */
   of(name: string): StoredTable {
     return must(this.#tables.get(name), `table ${name}`);
   }
@@ -116,7 +116,7 @@ class StoredTable implements TableReader {
     this.#records = records;
   }
 
-  /** Changes behind this revision are known. */
+  /** Changes after this revision are available. */
   get floor(): number {
     return this.#floor > this.#floorMin ? this.#floor : this.#floorMin;
   }
@@ -224,7 +224,7 @@ class StoredTable implements TableReader {
     this.#set(scope, id, value);
   }
 
-  /** In order. */
+  /** Call in sequence order. */
   loadChange(sequence: number, value: Uint8Array, revisionMax: number): void {
     const { revision, scope } = decoded(changeShape, value);
     assert(revision <= revisionMax, 'change from the future');
@@ -239,7 +239,6 @@ class StoredTable implements TableReader {
     this.#changes.push(value);
   }
 
-  /** Records of a scope. */
   count(scope: string): number {
     return this.#scopes.get(scope)?.stored.size ?? 0;
   }
@@ -279,7 +278,7 @@ class StoredTable implements TableReader {
     return revision;
   }
 
-  /** The changes of a draft are those of the state. */
+  /** Commits a draft to the state. */
   #keep({ before, followed, revision }: Draft): void {
     for (const { id, scope, stored } of before.values()) {
       const after = this.#stored(scope, id);
@@ -342,7 +341,7 @@ class StoredTable implements TableReader {
     if (this.#changedAt.get(scope) === revision) this.#changedAt.delete(scope);
   }
 
-  /** Place of the first change behind a revision. */
+  /** Sequence of the first change after a revision. */
   #firstBehind(revision: number): number {
     let low = this.#changes.first;
     let high = this.#changes.next;
@@ -359,7 +358,7 @@ function sizeOf(id: string, value: Uint8Array | undefined): number {
   return value === undefined ? 0 : id.length + value.length;
 }
 
-/** What a table has put, from the value of its record in the state. */
+/** Extracts the table's own value from a stored record. */
 export function putValueOf(value: Uint8Array): Uint8Array {
   return decoded(recordShape, value).value;
 }

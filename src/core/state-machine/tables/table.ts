@@ -3,29 +3,29 @@ import type { Shape } from '../../../base/encoding/record-shape.ts';
 import type { Command, StateMachineBounds } from '../types.ts';
 
 /**
- * One kind of replicated record beside the instances, and what may be done to it. Its records, their changes and its
- * commands need no code elsewhere: TableStore keeps them, in the state hash, on disk and in snapshots.
+ * Defines a kind of replicated record other than instances, and its commands. A table needs no code elsewhere:
+ * TableStore handles the state hash, persistence and snapshots.
  */
 export interface Table<Command, Result> {
   /** Its name on disk, a to z: never changed, and never used for another table. */
   readonly name: string;
-  /** One description serves write, read and check. Both are in the log: a new field needs a feature level. */
+  /** Encodes, decodes and validates commands. Commands and results are persisted: a new field needs a feature level. */
   readonly commands: Shape<Command>;
-  /** Numbers and reasons; `api` makes the text. */
+  /** Results hold only numbers and reasons. `api` builds the messages. */
   readonly results: Pick<Shape<Result>, 'write'>;
-  /** Changes that are remembered, for those who follow the table. Default: as many as the bounds allow. */
+  /** Number of changes retained for watchers. Default: `tableChangesMax`. */
   readonly changesMax?: number;
-  /** The same in bytes, with the values before and after. Default: no limit. */
+  /** Size limit of the retained changes, including old and new values. Default: no limit. */
   readonly changeBytesMax?: number;
-  /** Whether changes of a scope are remembered at all. Default: all are. */
+  /** Whether a scope is watchable, so that its changes are retained. Default: true. */
   readonly isFollowed?: (scope: string) => boolean;
   /** Whether the ids of a scope are names with numbers: see numbered-ids.ts. Default: none are. */
   readonly isNumbered?: (scope: string) => boolean;
-  /** Whether a command makes room, and is taken however large the state is. Default: none is. */
+  /** Whether a command only frees space, and so is accepted however large the state is. Default: false. */
   onlyRemoves?(command: Command): boolean;
-  /** Bytes of records that a command may move beyond its own, at the most. Default: hardly any. */
+  /** Maximum bytes of records that a command may move besides its own. Default: negligible. */
   movedBytes?(table: TableReader, command: Command): number;
-  /** Changes records by `turn` alone, and knows nothing but its arguments: it runs on every member. */
+  /** Runs on every member, so it must depend only on its arguments and change records only through `turn`. */
   apply(turn: TableTurn, command: Command): Result;
 }
 
@@ -37,18 +37,17 @@ export interface TableRecord {
   readonly modifyRevision: number;
 }
 
-/** Records are named by a scope, which readers follow as a whole, and an id within it. */
+/** A record is identified by a scope, which is the unit of watching, and an id within it. */
 export interface TableReader {
   get(scope: string, id: string): TableRecord | undefined;
-  /** In byte order of ids; of numbered ones, by name and number. Not to be changed meanwhile. */
+  /** Yields records in byte order of ids, or by name and number. Do not modify the table while iterating. */
   records(scope: string, afterId?: string): Iterable<TableRecord>;
-  /** All numbers of one name, in a scope with numbered ids. Not to be changed meanwhile. */
+  /** Yields one name's records in a scope with numbered ids. Do not modify the table while iterating. */
   numbers(scope: string, name: string): Iterable<TableRecord>;
-  /** Records of a scope. */
   count(scope: string): number;
 }
 
-/** Those whose ids begin with a prefix, in byte order. Not of numbered ids, and not to be changed meanwhile. */
+/** Yields records by id prefix, in byte order. Not for numbered ids. Do not modify the table while iterating. */
 export function* recordsWith(
   table: TableReader,
   scope: string,
@@ -66,20 +65,20 @@ export function* recordsWith(
 /** The application of one command to a table. */
 export interface TableTurn extends TableReader {
   readonly bounds: StateMachineBounds;
-  /** Unix milliseconds by the leader's clock: shown, decides nothing. */
+  /** Unix ms on the leader's clock, for display only. */
   readonly wallMs: number;
   readonly term: number;
   /** The clock of every duration: see StatePosition. */
   readonly replicatedMs: number;
-  /** Who has sent the command, from where and why. Not part of the command: a repeat may come from elsewhere. */
+  /** Sender, origin and reason. Not part of the table's command, since a retry may come from elsewhere. */
   readonly author: Pick<Command, 'actor' | 'origin' | 'reason'>;
-  /** Whether the feature level of the cluster has come so far. */
+  /** Whether the cluster's feature level enables this feature. */
   allows(feature: Feature): boolean;
-  /** Whether records may still belong to this lease: it is there, and has not ended. */
+  /** Whether the lease exists and has not ended, so that records may belong to it. */
   isLeaseLive(leaseId: number): boolean;
   /** Returns the revision, which all changes of one command share. */
   put(scope: string, id: string, value: Uint8Array, cause: string): number;
-  /** Removes a record that is there. */
+  /** The record must exist. */
   remove(scope: string, id: string, cause: string): number;
 }
 
