@@ -3,9 +3,9 @@ import { assert } from '../../base/assert.ts';
 import { StorageError } from '../../base/errors.ts';
 import { parsedJson } from './strict-json.ts';
 
-// A small file that people may read: indented JSON, and a last line with the SHA-256 of what stands before it.
+// A small human-readable file: indented JSON, followed by a line with its SHA-256.
 
-/** No file of this kind comes near it. */
+/** Far larger than any real file. */
 export const checkedJsonBytesMax = 256 * 1_024;
 
 const label = 'sha256 ';
@@ -19,14 +19,14 @@ export function encodeCheckedJson(value: unknown): Buffer {
 }
 
 /**
- * @param file Named by the error.
- * @param advice What to do about damage, a sentence without its full stop.
- * @throws StorageError 'damaged' where a single bit differs from what was written.
+ * @param file File name for errors.
+ * @param advice How to recover from corruption: a sentence without its full stop.
+ * @throws StorageError 'damaged' if any bit differs from what was written.
  */
 export function decodeCheckedJson(file: string, content: Buffer, advice: string): unknown {
   const bodyBytes = content.byteLength - trailerBytes;
   if (bodyBytes < 1 || content.byteLength > checkedJsonBytesMax) {
-    throw new StorageError('damaged', file, `has ${content.byteLength} bytes, which cannot be right. ${advice}`, {
+    throw new StorageError('damaged', file, `has ${content.byteLength} bytes, which is not a valid size. ${advice}`, {
       offset: 0,
     });
   }

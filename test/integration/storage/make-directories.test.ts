@@ -29,7 +29,7 @@ describe('makeDirectories', () => {
 
   it('ends where the parent is there and takes no directories, as below /proc', async (context) => {
     if (process.platform !== 'linux') context.skip('only Linux has /proc');
-    await expect(makeDirectories('/proc/rollcall')).rejects.toThrow(/takes no directories/);
+    await expect(makeDirectories('/proc/rollcall')).rejects.toThrow(/does not allow subdirectories/);
     await expect(lockDirectory('/proc/rollcall')).rejects.toMatchObject({ kind: 'io', file: '/proc/rollcall' });
   });
 });

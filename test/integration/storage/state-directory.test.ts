@@ -237,7 +237,7 @@ function damage(withWorld: WithWorld): void {
       await fill(directory);
       await directory.close();
       await world.disk.remove('state/CURRENT-STATE');
-      await expect(openStateDirectory(world)).rejects.toThrow(/missing beside states/);
+      await expect(openStateDirectory(world)).rejects.toThrow(/missing, although state directories exist/);
       const again = await openStateDirectory({ ...world, damaged: 'start-over' });
       expect(again.store.mark).toEqual(emptyStateMark);
       expect(again.installed).toBeUndefined();

@@ -144,8 +144,10 @@ describe('a broken snapshot', () => {
       expect(() => decoded(bytes.subarray(0, length))).toThrow(SnapshotStreamError);
     }
     expect(decoded(bytes).index).toBe(7);
-    expect(() => decoded(Buffer.concat([bytes, Buffer.alloc(1)]))).toThrow(/goes on after its trailer/);
-    expect(() => decoded(Buffer.concat([bytes, Buffer.alloc(1)]), bytes.length)).toThrow(/goes on after its trailer/);
+    expect(() => decoded(Buffer.concat([bytes, Buffer.alloc(1)]))).toThrow(/has extra data after its trailer/);
+    expect(() => decoded(Buffer.concat([bytes, Buffer.alloc(1)]), bytes.length)).toThrow(
+      /has extra data after its trailer/,
+    );
   });
 
   it('is noticed with any bit flipped', async () => {

@@ -1,4 +1,4 @@
-/** Who this directory is. Kept outside LevelDB; see identity-file.ts. */
+/** Part of the data directory's identity, which is stored outside LevelDB; see identity-file.ts. */
 export interface InitialMember {
   readonly id: string;
   readonly peerAddress: string;

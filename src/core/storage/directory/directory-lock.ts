@@ -5,16 +5,16 @@ import { StorageError } from '../../../base/errors.ts';
 import { makeDataDirectory, makeDirectories } from '../disk/make-directories.ts';
 
 export interface DirectoryLock {
-  /** Lets another process have the directory. The end of this process does the same. */
+  /** Releases the lock. Process exit does so too. */
   release(): Promise<void>;
 }
 
 /**
- * Makes sure that one process alone uses the directory `root` (absolute; created where it is missing). To be called
- * before anything else in it is touched. The lock is that of a LevelDB which stays empty, at `root`/lock: Node has no
- * call for a file lock, and this one ends with the process, however it ends.
+ * Locks the directory `root` (absolute; created if missing) for this process. Call it before touching anything inside.
+ * Node has no file locking, so this opens an empty LevelDB at `root`/lock, whose lock is released however the process
+ * ends.
  *
- * @throws StorageError 'refused' where another process, or this one, holds it; 'io' where it cannot be taken.
+ * @throws StorageError 'refused' if any process, including this one, holds the lock; 'io' on other failures.
  */
 export async function lockDirectory(root: string): Promise<DirectoryLock> {
   const path = join(root, 'lock');
@@ -36,15 +36,15 @@ export async function lockDirectory(root: string): Promise<DirectoryLock> {
   }
 }
 
-/** With the cause: LevelDB says "Database failed to open", and only below it that the disk is full. */
+/** Includes causes: LevelDB reports "Database failed to open", and only the cause mentions a full disk. */
 function textOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${textOf(error.cause)}`;
 }
 
 /**
- * A power loss may leave the database unreadable, since it is never synced. It holds nothing, so it is emptied; only
- * the file LOCK stays: were that one replaced, a second process could hold the new one beside a holder of the old one.
+ * The database is never synced, so a power loss may corrupt it. It holds no data and is then wiped, except for the LOCK
+ * file: if that were replaced, two processes could hold the old and the new one at once.
  */
 async function openEmpty(path: string): Promise<Level> {
   try {

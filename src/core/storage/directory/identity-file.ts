@@ -6,21 +6,21 @@ import type { Identity, IdentityFile, InitialMember } from './directory-identity
 import { removeTemporary, replaceFile } from '../disk/replace-file.ts';
 import { isHex, recordOf } from '../strict-json.ts';
 
-/** The file below the disk's root. */
+/** Relative to the disk's root. */
 export const identityPath = 'identity.json';
 
 const membersMax = 100;
 const nameCharactersMax = 256;
 const advice =
-  'Nothing was changed on disk, and the directory is not taken for an empty one. Bring the file back as it was, or ' +
+  'Nothing was changed on disk, and the directory is not treated as empty. Restore the original file, or ' +
   'replace this member by a new one with an empty directory';
 
 const phases = ['empty', 'forming', 'formed'] as const;
 
 /**
- * Reads the identity of this directory; what is read is durable when this resolves.
+ * Reads this directory's identity and makes sure that it is durable.
  *
- * @throws StorageError 'damaged' where there is a file but not a whole one: it is never taken for an empty directory.
+ * @throws StorageError 'damaged' if the file is corrupt. That is never treated as an empty directory.
  */
 export async function openIdentity(disk: Disk): Promise<StoredIdentity> {
   // The rename that made the file may not be durable yet.
@@ -35,7 +35,7 @@ export async function openIdentity(disk: Disk): Promise<StoredIdentity> {
   return new StoredIdentity(disk, identity);
 }
 
-/** Who the directory is, on disk; see `openIdentity`. */
+/** The directory's persisted identity; see `openIdentity`. */
 export class StoredIdentity implements IdentityFile {
   readonly #disk: Disk;
   #current: Identity | undefined;
@@ -72,8 +72,8 @@ function encodeIdentity(identity: Identity): Buffer {
 }
 
 /**
- * A directory keeps its own id for ever, and its member and cluster once they count: an empty member may find that it
- * has to join again under a new id.
+ * The directory id never changes, nor does the cluster id after bootstrap. The member id may change only while the
+ * directory is empty, because an empty member may have to rejoin under a new id.
  */
 function assertFollows(next: Identity, previous: Identity | undefined): void {
   if (previous === undefined) return;

@@ -10,12 +10,12 @@ import {
 import type { MembershipRecord } from '../log/entry-log.ts';
 import { recordOf } from '../strict-json.ts';
 
-/** More than any membership has in one list, before anything in it is looked at. */
+/** Sanity limit on list length, checked before the elements are parsed. */
 const elementsMax = 1_000;
 
 const fields = ['voters', 'outgoing', 'learners', 'learnersNext', 'removedIds'] as const;
 
-/** The membership in a fixed order of fields, for JSON. One of voters alone has the form that the first version had. */
+/** Converts to JSON with a fixed field order. A membership of only voters keeps the first version's form. */
 export function membershipJson(membership: MembershipRecord): unknown {
   const { voters, outgoing, learners, learnersNext, removedIds } = membership;
   if (outgoing.length + learners.length + learnersNext.length + removedIds.length === 0) {

@@ -2,13 +2,13 @@ import { markCopyPath } from '../log/compaction-mark.ts';
 import type { Disk } from '../disk/disk.ts';
 import { replaceFile } from '../disk/replace-file.ts';
 
-/** Below the root of the data directory: the parts of another one that is to take its place. */
+/** Subdirectory in which the replacement for the data directory's content is staged. */
 export const newDirectory = 'new-cluster';
-/** In it, once it is whole: the folder for the former parts, then the names of the new ones, a line each. */
+/** Marks staging as complete. Lists the folder for the old parts, then the new parts, one per line. */
 const wholePath = `${newDirectory}/whole`;
-/** In it, once all former parts are in their folder. */
+/** Marks that all old parts have been moved to their folder. */
 const freePath = `${newDirectory}/free`;
-/** Whatever a member keeps in its data directory, but for its lock and its reserve of space. */
+/** Everything in a data directory except the lock and the space reserve. */
 export const memberParts = [
   'identity.json',
   'hard-state',
@@ -21,15 +21,15 @@ export const memberParts = [
   'awaited-members',
 ] as const;
 
-/** The new parts are complete and synced. Once this resolves, the next start takes them. */
+/** Call when the new parts are complete and synced. Once this resolves, the next start activates them. */
 export async function finishNewDirectory(disk: Disk, formerFolder: string): Promise<void> {
   const names = await disk.list(newDirectory);
   await replaceFile(disk, wholePath, Buffer.from([formerFolder, ...names].join('\n')));
 }
 
 /**
- * Puts finished new parts in the place of the present ones, which stay in a folder of their own. The lock of the
- * directory must be held. Unfinished parts are left alone. After a crash at any point, another call completes it.
+ * Activates completely staged parts and moves the current ones to a separate folder. Requires the directory lock.
+ * Ignores incomplete staging. After a crash at any point, another call finishes the job.
  */
 export async function takeNewDirectory(disk: Disk): Promise<void> {
   const text = (await disk.read(wholePath))?.toString();

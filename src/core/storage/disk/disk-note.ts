@@ -9,8 +9,8 @@ import { replaceFile } from './replace-file.ts';
 export type NoteName = 'awaited-members' | 'fenced' | 'log-damaged' | 'replaces';
 
 /**
- * A file that says something about this directory, also after a restart, such as what is wrong until it is repaired.
- * Calls take effect in their order.
+ * A marker file that records a fact about this directory across restarts, such as a fault that awaits repair. Calls
+ * take effect in order.
  */
 export class DiskNote {
   readonly #disk: Disk;

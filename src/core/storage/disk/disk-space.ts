@@ -6,11 +6,11 @@ const mib = 1_024 * 1_024;
 /** Below the disk's root. Older versions ignore it. */
 const reservePath = 'reserve';
 
-/** A small disk could never have as much as others, so an eighth of it is enough. */
+/** Low-space threshold: 128 MiB, or an eighth of the disk if that is less. */
 export const limitBytesMax = 128 * mib;
-/** Four files of the log, or the flushes that let the log be cut: those give back far more. */
+/** Enough for four log segments, or for the flushes that allow a compaction, which frees far more. */
 const reserveBytesMax = 16 * mib;
-/** After a failure, `reserve` does nothing for so many calls: each try writes megabytes. */
+/** After a failure, `reserve` skips this many calls, because each attempt writes megabytes. */
 const restsMax = 60;
 
 const levelText = 'No space left on device';
@@ -19,7 +19,7 @@ const levelText = 'No space left on device';
 export function isWithoutRoom(error: unknown): boolean {
   if (!(error instanceof StorageError)) return false;
   const { cause, message } = error;
-  // Of LevelDB, there is only the text.
+  // LevelDB reports a full disk only in its message.
   return (cause instanceof Error && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
 }
 
@@ -27,15 +27,15 @@ export interface SpaceReading {
   /** Without the reserve. */
   readonly freeBytes: number;
   readonly reservedBytes: number;
-  /** With less, counting the reserve, a leader takes only writes that need no room. */
+  /** Below this, including the reserve, a leader accepts only writes that need no space. */
   readonly limitBytes: number;
-  /** What the reserve should hold. */
+  /** Target size of the reserve. */
   readonly reserveBytes: number;
-  /** With less free, neither a start nor a flush is tried: LevelDB cannot go on after a write that found no room. */
+  /** Minimum free space for a start or flush, since LevelDB cannot continue after ENOSPC. */
   readonly workBytes: number;
 }
 
-/** The space of a disk, and a file that only keeps some of it from others until the member needs it. */
+/** Measures disk space and manages a ballast file that reserves some until the member needs it. */
 export class DiskSpace {
   readonly #disk: Disk;
   #reservedBytes: number | undefined;
@@ -48,7 +48,7 @@ export class DiskSpace {
   }
 
   async read(): Promise<SpaceReading> {
-    // An earlier start has made it, perhaps only in part.
+    // An earlier run may have created the reserve, perhaps partially.
     this.#reservedBytes ??= await this.#found();
     // An operator may enlarge the disk at any time.
     const limitBytes = Math.min(limitBytesMax, Math.floor((await this.#disk.sizeBytes()) / 8));
@@ -65,7 +65,7 @@ export class DiskSpace {
         this.#rests--;
         return;
       }
-      // Counted from here on, since its growth takes what is free.
+      // Count it now, since free space shrinks while it is being written.
       this.#reservedBytes = bytes;
       try {
         await this.#disk.createZeroFilled(reservePath, bytes);
@@ -77,7 +77,6 @@ export class DiskSpace {
     });
   }
 
-  /** Gives the reserve up. */
   release(): Promise<void> {
     return this.#inOrder(() => this.#remove());
   }

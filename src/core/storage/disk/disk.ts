@@ -1,7 +1,7 @@
 /**
- * The few file operations that the log, hard state, identity and pointer files need, so that they can run on the real
- * disk (node-disk.ts) and on a twin in memory (memory-disk.ts) that forgets what was not synced. Paths are relative
- * to the disk's root, separated by '/'. Every failure is a StorageError of kind 'io' that names the file.
+ * The file operations that the log, hard state, identity and pointer files need. Implemented by the real disk
+ * (node-disk.ts) and by an in-memory fake (memory-disk.ts) that loses unsynced data. Paths are relative to the disk's
+ * root and separated by '/'. Every failure is a StorageError of kind 'io' that names the file.
  */
 export interface Disk {
   /** Creates the directory and its parents. Durable only after `syncDirectory` of each parent. */
@@ -22,13 +22,13 @@ export interface Disk {
   writeWhole(path: string, content: Uint8Array): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
-  /** Removes a directory with all it holds; nothing where it does not exist. */
+  /** Removes a directory recursively. Does nothing if it does not exist. */
   removeTree(path: string): Promise<void>;
   /** Makes creations, renames and removals in this directory durable. */
   syncDirectory(path: string): Promise<void>;
   /** Free bytes on the file system that holds the root. */
   freeBytes(): Promise<number>;
-  /** Bytes of that file system, used or not. */
+  /** Total size of that file system. */
   sizeBytes(): Promise<number>;
 }
 
@@ -40,7 +40,7 @@ export interface DiskFile {
   read(offset: number, length: number): Promise<Buffer>;
   /**
    * Writes all of `bytes` at `offset` within the file and returns once they are durable (O_DSYNC). A short write is a
-   * StorageError. The caller must not change `bytes` meanwhile. One write at a time a file.
+   * StorageError. The caller must not change `bytes` meanwhile. One write at a time per file.
    */
   writeDurably(offset: number, bytes: Uint8Array): Promise<void>;
   close(): Promise<void>;

@@ -1,16 +1,16 @@
 import { StorageError } from '../../../base/errors.ts';
 
 /**
- * Ends the use of a thing on disk at its first failure. A disk that refused one write may accept the next ones and lose
- * them (LevelDB does after a full disk), and a failed sync may have written all or nothing: whatever comes after an
- * error proves nothing, so nothing is let through.
+ * Disables a storage component at its first failure. After one failed write, later writes may be accepted and then lost
+ * (LevelDB does this after a full disk), and a failed sync may have written everything or nothing. No later success can
+ * be trusted, so every call is rejected.
  */
 export class FailStop {
   readonly #file: string;
   #failure: unknown;
   #failed = false;
 
-  /** @param file What the errors name. */
+  /** @param file File name for errors. */
   constructor(file: string) {
     this.#file = file;
   }
@@ -33,7 +33,7 @@ export class FailStop {
     return error;
   }
 
-  /** Does `work` unless something failed before; a failure of it is remembered and thrown on. */
+  /** Runs `work` unless something has already failed. Records and rethrows its failure. */
   async guard<T>(work: () => Promise<T>): Promise<T> {
     this.check();
     try {
@@ -43,7 +43,7 @@ export class FailStop {
     }
   }
 
-  /** As `guard`, for each step of an iteration; the iterated thing is told to finish when the consumer stops early. */
+  /** Applies `guard` to each step of an iteration. Closes the iterator if the consumer stops early. */
   async *guardEach<T>(items: AsyncIterable<T>): AsyncGenerator<T, void, undefined> {
     this.check();
     const iterator = items[Symbol.asyncIterator]();

@@ -2,14 +2,14 @@ import { access, constants, mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { StorageError } from '../../../base/errors.ts';
 
-/** Directories of a member are for its owner alone. */
+/** Accessible to the owner only. */
 const directoryMode = 0o700;
 
-/** Codes of errors that a process gets where it may only read. */
+/** Error codes that indicate a read-only location. */
 export const readOnlyCodes: ReadonlySet<string | undefined> = new Set(['EROFS', 'EACCES', 'EPERM']);
 
 /**
- * Makes the data directory of a member, absolute, where it is missing.
+ * Creates a member's data directory (an absolute path) if it is missing.
  *
  * @throws StorageError 'refused' if this process may not write there, otherwise 'io'.
  */
@@ -30,18 +30,18 @@ export async function makeDataDirectory(root: string): Promise<void> {
 }
 
 /**
- * Makes a directory and those above it that are missing; nothing where it is there. One level at a time, because the
- * recursive mkdir of Node never returns where a parent is there and takes no entries, as below /proc.
+ * Creates a directory and any missing parents, one level at a time. Node's recursive mkdir hangs if a parent exists but
+ * accepts no entries, as under /proc.
  *
  * @param path Absolute.
  */
 export async function makeDirectories(path: string): Promise<void> {
   if (await made(path)) return;
   await makeDirectories(dirname(path));
-  if (!(await made(path))) throw new Error(`cannot create ${path}: its parent takes no directories`);
+  if (!(await made(path))) throw new Error(`cannot create ${path}: its parent does not allow subdirectories`);
 }
 
-/** False where the parent is missing. */
+/** Returns false if the parent is missing. */
 async function made(path: string): Promise<boolean> {
   try {
     await mkdir(path, { mode: directoryMode });

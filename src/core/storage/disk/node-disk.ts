@@ -12,14 +12,14 @@ import { makeDataDirectory, makeDirectories } from './make-directories.ts';
 const fileMode = 0o600;
 /** Zeros are written in pieces of this size: no single job holds a thread of the pool for long. */
 const zeroSliceBytes = 1_024 * 1_024;
-/** Larger than any file that is read whole (pointer, identity, mark, segment). */
+/** Larger than any file that is read whole (pointer, identity, checkpoint, segment). */
 const wholeFileBytesMax = 256 * 1_024 * 1_024;
 
 const zeros = Buffer.alloc(zeroSliceBytes);
 
 /**
- * The real file system below one directory. Nothing is cached and nothing retried. Calls on different paths may run at
- * the same time; what order two calls on one path take is the caller's affair.
+ * The real file system under one directory, without caching or retries. Calls on different paths may run concurrently.
+ * The caller must order calls on the same path.
  */
 export class NodeDisk implements Disk {
   readonly #root: string;
@@ -31,8 +31,8 @@ export class NodeDisk implements Disk {
   }
 
   /**
-   * @param root Absolute path of the directory; created with its parents, for its owner alone, where it is missing.
-   * @param isTemporary Nobody reads it after this process: nothing is synced.
+   * @param root Absolute path. If missing, it is created with its parents, accessible to the owner only.
+   * @param isTemporary Skips syncing, because the data will not outlive this process.
    */
   static async open(root: string, isTemporary: boolean = false): Promise<NodeDisk> {
     await awaitPool(makeDataDirectory(root));
@@ -49,7 +49,7 @@ export class NodeDisk implements Disk {
   }
 
   async exists(path: string): Promise<boolean> {
-    return this.#attempt(path, 'look at', (full) => access(full).then(() => true, falseWhereAbsent));
+    return this.#attempt(path, 'access', (full) => access(full).then(() => true, falseWhereAbsent));
   }
 
   async read(path: string): Promise<Buffer | undefined> {
@@ -107,12 +107,12 @@ export class NodeDisk implements Disk {
   }
 
   async freeBytes(): Promise<number> {
-    const found = await this.#attempt('', 'ask for the free space', (full) => statfs(full));
+    const found = await this.#attempt('', 'query the free space', (full) => statfs(full));
     return found.bavail * found.bsize;
   }
 
   async sizeBytes(): Promise<number> {
-    const found = await this.#attempt('', 'ask for the size of the disk', (full) => statfs(full));
+    const found = await this.#attempt('', 'query the disk size', (full) => statfs(full));
     return found.blocks * found.bsize;
   }
 
@@ -174,7 +174,7 @@ class NodeDiskFile implements DiskFile {
   }
 }
 
-/** One call and no second one: after a short write the disk is full or failing, and the rest proves nothing. */
+/** Never retries: after a short write the disk is full or failing, and a later success cannot be trusted. */
 function writeOnce(handle: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     write(handle.fd, bytes, 0, bytes.byteLength, offset, (error, written) => {
@@ -185,7 +185,7 @@ function writeOnce(handle: FileHandle, offset: number, bytes: Uint8Array): Promi
   });
 }
 
-/** After a short write, the next one says why: nobody relies on a file that is still being made. */
+/** Continues after a short write to get the real error. That is safe, since nothing relies on the file yet. */
 async function writeZeros(handle: FileHandle, offset: number, length: number): Promise<void> {
   for (let done = 0; done < length; ) {
     const { bytesWritten } = await handle.write(zeros, 0, length - done, offset + done);

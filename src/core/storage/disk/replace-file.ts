@@ -1,12 +1,11 @@
 import type { Disk } from './disk.ts';
 import { parentOf } from './disk-path.ts';
 
-/** Ending of the file that is written before it takes the name of another. */
 export const temporarySuffix = '.tmp';
 
 /**
- * Replaces a small file so that, whatever happens, either the old content or the new one is there: a temporary file is
- * written and synced, renamed, and the directory synced. Durable when it resolves. One at a time for one path.
+ * Replaces a small file atomically: writes and syncs a temporary file, renames it, and syncs the directory. Durable
+ * when it resolves. Calls on one path must not overlap.
  */
 export async function replaceFile(disk: Disk, path: string, content: Uint8Array): Promise<void> {
   const temporary = path + temporarySuffix;

@@ -2,24 +2,24 @@ import { assert, must } from '../../../base/assert.ts';
 import { entryBytes } from './frame.ts';
 import type { Entry } from './log-types.ts';
 
-/** Whoever waits for a call to be durable. */
+/** A caller that waits for its append to become durable. */
 export interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
 
-/** What goes into one frame. */
+/** The content of one frame. */
 export interface Batch {
   /** Contiguous; none where only a commit index is to be written. */
   readonly entries: readonly Entry[];
   readonly commit: number;
-  /** Of the calls that are durable with this frame. */
+  /** The callers whose appends this frame completes. */
   readonly waiters: readonly Waiter[];
 }
 
 interface Item {
   readonly entries: readonly Entry[];
-  /** Of `entries`, those of [from, to) wait. */
+  /** The range [from, to) of `entries` is still pending. */
   from: number;
   readonly to: number;
   readonly commit: number;
@@ -27,9 +27,8 @@ interface Item {
 }
 
 /**
- * What waits to be written. Entries that wait are contiguous over all calls: one that begins lower drops those that it
- * supersedes, and whoever waited for them waits for it, so that calls resolve in the order in which they were made and
- * each only when nothing that was asked before it is missing.
+ * Pending appends. Their entries are contiguous: an append that starts at a lower index drops the entries that it
+ * supersedes and inherits their waiters. Calls therefore resolve in order, each only after all earlier ones.
  */
 export class AppendQueue {
   #items: Item[] = [];
@@ -38,7 +37,7 @@ export class AppendQueue {
     return this.#items.length === 0;
   }
 
-  /** Index of the first entry that waits. */
+  /** Index of the first pending entry. */
   get firstIndex(): number | undefined {
     for (const item of this.#items) if (item.from < item.to) return item.entries[item.from]?.index;
     return undefined;
@@ -51,9 +50,9 @@ export class AppendQueue {
   }
 
   /**
-   * Takes what fits into a frame, in order; at least one entry where any waits.
+   * Dequeues as many entries as fit into a frame, and at least one if any is pending.
    *
-   * @param payloadBytesMax Room in the frame.
+   * @param payloadBytesMax The frame's capacity.
    */
   take(payloadBytesMax: number): Batch | undefined {
     if (this.isEmpty) return undefined;
@@ -81,14 +80,14 @@ export class AppendQueue {
     return { entries, commit, waiters };
   }
 
-  /** Empties the queue and returns who waited. */
+  /** Empties the queue and returns its waiters. */
   clear(): readonly Waiter[] {
     const waiters = this.#items.flatMap((item) => item.waiters);
     this.#items = [];
     return waiters;
   }
 
-  /** Drops the entries from `first` on; returns who waited for them or for anything asked after them. */
+  /** Drops the entries from `first` on. Returns their waiters and those of all later calls. */
   #supersede(first: number): readonly Waiter[] {
     const touched = this.#items.findIndex(({ entries, from, to }) => {
       return from < to && must(entries[to - 1], 'entry that waits').index >= first;

@@ -9,43 +9,41 @@ import { replaceFile } from '../disk/replace-file.ts';
 import { logDirectory } from './segment.ts';
 import { isCount, isHex, recordOf } from '../strict-json.ts';
 
-/** File of the mark below the disk's root. */
+/** The log checkpoint file, relative to the disk's root. */
 export const markPath = `${logDirectory}/mark`;
 
 /**
- * A second copy, below the disk's root. It is written first and so never older than the mark, which a start can
- * therefore restore from it. Versions without it leave it as it is; if it is too old then, it names segments that are
- * gone, and the log counts as damaged.
+ * A copy of the checkpoint. It is written first, so it is never the older one and startup can recover from it. Older
+ * versions do not update it; a stale copy may then name deleted segments, and the log counts as corrupt.
  */
 export const markCopyPath = 'log-mark';
 
 /**
- * Where the log begins. It is the one place that says which segments belong to the log, so that replacing this small
- * file is the moment at which a compaction or a restart has happened: segments before `firstSegment` count for nothing
- * from then on, whether or not they were removed yet.
+ * Records where the log begins. This file alone decides which segments belong to the log, so replacing it commits a
+ * compaction or restart. Segments before `firstSegment` are then ignored, even if they still exist.
  */
 export interface CompactionMark {
   readonly base: LogBase;
   /** As of the base, so that a member can vote without its state. */
   readonly membership: MembershipRecord;
-  /** Number of the first segment that counts. */
+  /** Number of the log's first segment. */
   readonly firstSegment: number;
-  /** Sequence of the first frame in it (of the frame to come, where it holds none). */
+  /** Sequence of that segment's first frame, or of the next frame if it is empty. */
   readonly firstSequence: number;
-  /** Frames before this sequence were durable when the mark was written: a bad one is damage, never a torn write. */
+  /** Frames before this sequence were durable at the checkpoint, so a bad one is corrupt, not a torn write. */
   readonly durableSequence: number;
 }
 
 const advice =
-  'Without it nobody can say where the log begins. Nothing was changed on disk. Keep the other members running, and ' +
+  'Without it the start of the log is unknown. Nothing was changed on disk. Keep the other members running, and ' +
   'replace this member by a new one with an empty directory';
 
 const fields = ['format', 'base', 'membership', 'firstSegment', 'firstSequence', 'durableSequence'] as const;
 
-/** Durable when it resolves; the old mark or the new one at every moment before. */
+/** Replaces the checkpoint atomically. Durable when it resolves. */
 export async function writeMark(disk: Disk, mark: CompactionMark): Promise<void> {
   const content = encodeMark(mark);
-  // Read back before it is relied on: a mark that cannot be read is a log that cannot be opened.
+  // Verify the encoding first: an unreadable checkpoint would make the log impossible to open.
   must(markOf(decodeCheckedJson(markPath, content, advice)), 'compaction mark, read back');
   await replaceFile(disk, markCopyPath, content);
   await replaceFile(disk, markPath, content);
@@ -57,9 +55,9 @@ export interface FoundMark {
   readonly problem: StorageError | undefined;
 }
 
-/** Undefined if there is neither mark nor copy. */
+/** Returns undefined if neither the checkpoint nor its copy exists. */
 export async function findMark(disk: Disk): Promise<FoundMark | undefined> {
-  let problem = new StorageError('damaged', markPath, 'is missing beside its copy');
+  let problem = new StorageError('damaged', markPath, 'is missing, although its copy exists');
   const content = await disk.read(markPath);
   if (content !== undefined) {
     try {
@@ -81,7 +79,7 @@ export async function findMark(disk: Disk): Promise<FoundMark | undefined> {
   throw problem;
 }
 
-/** Makes both copies equal where they are not. */
+/** Rewrites both copies if they differ. */
 export async function confirmMark(disk: Disk, { mark, problem }: FoundMark): Promise<void> {
   const copy = await disk.read(markCopyPath);
   if (problem !== undefined || copy?.equals(encodeMark(mark)) !== true) await writeMark(disk, mark);
@@ -92,7 +90,7 @@ export async function readMark(disk: Disk): Promise<CompactionMark | undefined> 
   return (await findMark(disk))?.mark;
 }
 
-/** @throws StorageError 'damaged' where it is not what `encodeMark` makes. */
+/** @throws StorageError 'damaged' if the content is not a valid checkpoint. */
 export function decodeMark(content: Buffer): CompactionMark {
   const mark = markOf(decodeCheckedJson(markPath, content, advice));
   if (mark === undefined)

@@ -11,10 +11,10 @@ import type { Entry } from './log-types.ts';
 //    6 u16  pages of the frame
 //    8 u64  sequence of the frame
 //   16 u64  number of the segment
-// so that a page found at a wrong place, or one of an older frame, is known for what it is, and so that the pages of a
-// torn frame can be told from damage even where its first page is missing.
+// so that a misplaced page, or one from an older frame, is detected, and so that the pages of a
+// torn frame can be told from corruption even if its first page is missing.
 //
-// The first page goes on with
+// The first page continues with
 //   24 u32  magic
 //   28 u16  format
 //   30 u16  zero
@@ -30,7 +30,7 @@ import type { Entry } from './log-types.ts';
 // and the payload, which flows through the bodies of the pages; the rest of the last one is zero. Each entry is
 //    0 u32  bytes of the data
 //    4 u64  term
-//   12 8 B  prefix hash up to and with this entry
+//   12 8 B  prefix hash up to and including this entry
 //   20      data
 
 export const pageBytes = 4_096;
@@ -65,7 +65,7 @@ export function entryBytes(entry: Entry): number {
 
 const zeroPage = Buffer.alloc(pageBytes);
 
-/** Where a frame goes and what it says besides its entries. */
+/** A frame's location and metadata. */
 export interface FrameHead {
   readonly sequence: number;
   readonly segment: number;
@@ -78,14 +78,14 @@ export interface FrameHead {
   readonly previousHash: string;
 }
 
-/** A frame that was found whole. */
+/** An intact frame. */
 export interface Frame extends FrameHead {
   readonly pages: number;
   readonly entryCount: number;
   readonly payloadBytes: number;
 }
 
-/** Puts frames together in one buffer that is used again for the next. */
+/** Encodes frames into a reusable buffer. */
 export class FrameEncoder {
   #buffer: Buffer = Buffer.alloc(0);
   readonly #entryHead = Buffer.alloc(entryHeadBytes);
@@ -168,7 +168,7 @@ function sealPage(bytes: Buffer, page: number, pages: number, head: FrameHead): 
   bytes.writeUInt32BE(crc32(bytes.subarray(at + 4, at + pageBytes)), at);
 }
 
-/** What stands in one page. */
+/** The result of reading one page. */
 export type PageReading =
   | { readonly kind: 'zero' }
   | { readonly kind: 'bad' }
@@ -177,7 +177,7 @@ export type PageReading =
 /** Reads the page at `at` of a segment's bytes; one that names another segment is bad. */
 export function readPage(bytes: Buffer, at: number, segment: number): PageReading {
   assert(at % pageBytes === 0 && at + pageBytes <= bytes.byteLength, () => `page at byte ${at} of ${bytes.byteLength}`);
-  // First, since most of a segment is: comparing ends at the first byte that differs, a checksum takes them all.
+  // Most pages are zero, and this test is cheap: unlike a checksum, it stops at the first differing byte.
   if (isZeroPage(bytes, at)) return { kind: 'zero' };
   const body = bytes.subarray(at + 4, at + pageBytes);
   if (crc32(body) !== bytes.readUInt32BE(at)) return { kind: 'bad' };
@@ -212,9 +212,9 @@ export function readFrame(bytes: Buffer, at: number, segment: number): FrameRead
   });
   if (first.kind === 'bad') return bad(at, 'the checksum of the page does not match', readHead(bytes, at, segment));
   const head = readHead(bytes, at, segment);
-  if (head === undefined) return bad(at, 'there is no head of a frame');
+  if (head === undefined) return bad(at, 'the frame header is missing or invalid');
   if (head.sequence !== first.sequence || head.pages !== first.pages || first.page !== 0) {
-    return bad(at, 'head and page contradict each other');
+    return bad(at, 'the frame header and page header contradict each other');
   }
   if (head.segmentPages * pageBytes !== bytes.byteLength) {
     return bad(
@@ -235,7 +235,7 @@ export function readFrame(bytes: Buffer, at: number, segment: number): FrameRead
   return { kind: 'intact', frame: head };
 }
 
-/** The head by its own checksum alone; undefined where that, or any relation between its numbers, does not hold. */
+/** Reads the header using only its own checksum. Undefined if that fails or the fields are inconsistent. */
 function readHead(bytes: Buffer, pageAt: number, segment: number): Frame | undefined {
   const at = pageAt + pageHeadBytes;
   if (bytes.readUInt32BE(at) !== magic || bytes.readUInt16BE(at + 4) !== format) return undefined;
@@ -259,8 +259,8 @@ function readHead(bytes: Buffer, pageAt: number, segment: number): Frame | undef
 }
 
 /**
- * The entries of an intact frame, with data that views one new buffer a frame, each hash checked against the one before
- * it. A string says what is wrong with them.
+ * Decodes an intact frame's entries and verifies their hash chain. Their data shares one new buffer. Returns an error
+ * message if they are invalid.
  */
 export function readEntries(bytes: Buffer, at: number, frame: Frame): readonly Entry[] | string {
   const payload = gather(bytes, at, frame);
@@ -287,7 +287,7 @@ export function readEntries(bytes: Buffer, at: number, frame: Frame): readonly E
 }
 
 function gather(bytes: Buffer, at: number, frame: Frame): Buffer {
-  // An intact head bounds this by the largest frame.
+  // A valid header limits this to the maximum frame size.
   const payload = Buffer.allocUnsafeSlow(frame.payloadBytes);
   let done = 0;
   let from = at + pageHeadBytes + frameHeadBytes;
@@ -308,7 +308,7 @@ function writeSafe(to: Buffer, value: number, at: number): void {
   to.writeUInt32BE(value % 2 ** 32, at + 4);
 }
 
-/** May be no safe integer, which the caller checks. */
+/** The caller must check that the result is a safe integer. */
 function readSafe(from: Buffer, at: number): number {
   return from.readUInt32BE(at) * 2 ** 32 + from.readUInt32BE(at + 4);
 }

@@ -16,7 +16,7 @@ import type { HardStateFile, HardStateRecord } from './hard-state.ts';
 //   36 u16  bytes of the vote
 //   38      vote, UTF-8
 
-/** The file below the disk's root. */
+/** Relative to the disk's root. */
 export const hardStatePath = 'hard-state';
 
 const slotBytes = 4_096;
@@ -49,7 +49,7 @@ export interface OpenHardStateOptions {
  */
 export async function openHardState(disk: Disk, options: OpenHardStateOptions): Promise<StoredHardState> {
   const { isNewDirectory } = options;
-  // A file that a crash cut off in the making cannot have held a vote, as long as the directory is a new one.
+  // In a new directory, a file whose creation was interrupted by a crash cannot have held a vote.
   if (isNewDirectory && !(await hasSlots(disk))) await disk.createZeroFilled(hardStatePath, slots.length * slotBytes);
   if (!(await disk.exists(hardStatePath))) {
     throw damaged(0, `is missing, so this directory was emptied or is not the member's own. ${advice}`);
@@ -63,7 +63,7 @@ export async function openHardState(disk: Disk, options: OpenHardStateOptions): 
     const readings = readSlots(await file.read(0, file.sizeBytes));
     const current = choose(readings, isNewDirectory);
     const healed = slots.filter((slot) => readings[slot] === 'bad').map((slot) => slot * slotBytes);
-    // The bad slot first: the good one is not touched before there is a second.
+    // Write the bad slot first, so that a good copy exists at all times.
     const order = readings[1] === 'bad' || readings[1] === 'zero' ? slots.toReversed() : slots;
     for (const slot of order) await file.writeDurably(slot * slotBytes, encodeSlot(current, slot));
     return new StoredHardState(file, current, healed);
@@ -74,7 +74,7 @@ export async function openHardState(disk: Disk, options: OpenHardStateOptions): 
 }
 
 const advice =
-  'A member that forgot its vote could vote twice. Replace it by a new member with an empty directory, or bring back ' +
+  'A member that forgot its vote could vote twice. Replace it by a new member with an empty directory, or restore ' +
   'the file as it was when the member last stopped';
 
 /** The hard state on disk; see `openHardState`. */
@@ -121,7 +121,7 @@ export class StoredHardState implements HardStateFile {
   }
 }
 
-/** Term and boot never fall, and a vote stands for the whole of its term (Raft, figure 2: votedFor). */
+/** Term and boot never decrease, and a vote is final within its term (Raft, figure 2: votedFor). */
 function assertFollows(next: HardStateRecord, previous: HardStateRecord): void {
   assert(next.term >= previous.term, () => `term falls from ${previous.term} to ${next.term}`);
   assert(next.boot >= previous.boot, () => `boot falls from ${previous.boot} to ${next.boot}`);
@@ -135,7 +135,7 @@ async function hasSlots(disk: Disk): Promise<boolean> {
   return content !== undefined && content.some((byte) => byte !== 0);
 }
 
-/** What a start would find in this content of the file; undefined where it would find nothing or damage. */
+/** Returns the record that startup would read from this content. Undefined if it is empty or corrupt. */
 export function hardStateIn(content: Buffer): HardStateRecord | undefined {
   const readings = content.byteLength === slots.length * slotBytes ? readSlots(content) : [];
   return readings.some((reading) => typeof reading === 'object') ? choose(readings, false).record : undefined;

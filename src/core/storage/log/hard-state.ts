@@ -3,13 +3,13 @@ export interface HardStateRecord {
   readonly term: number;
   /** '' where no vote was given in this term. */
   readonly vote: string;
-  /** Number of this start of the member, raised and synced before anything else leaves it. */
+  /** Counts the member's starts. Incremented and synced before the member sends anything. */
   readonly boot: number;
 }
 
 export interface HardStateFile {
   readonly current: HardStateRecord;
-  /** Durable in both slots when it resolves. Term never falls; asserted. One at a time. */
+  /** Durable in both slots when it resolves. Term never decreases; asserted. One at a time. */
   write(record: HardStateRecord): Promise<void>;
   close(): Promise<void>;
 }

@@ -14,13 +14,13 @@ import { createSegment } from './segment-chain.ts';
 
 const wipeSliceBytes = 1_024 * 1_024;
 
-/** A log that may be written on: all that it holds is durable. */
+/** A log that is ready for writing. All of its content is durable. */
 export interface RecoveredSegments {
   readonly mark: CompactionMark;
   readonly scanned: ScannedLog;
-  /** The active segment's. */
+  /** The active segment's file. */
   readonly file: DiskFile;
-  /** Why the mark was read from its copy; undefined: it was whole. */
+  /** Why the checkpoint was read from its copy. Undefined if it was intact. */
   readonly markProblem: StorageError | undefined;
 }
 
@@ -34,7 +34,7 @@ export interface ReadLog {
 /**
  * Whether `initialiseLog` was completed here.
  *
- * @throws StorageError 'damaged' where frames are there but no mark, or the mark is bad.
+ * @throws StorageError 'damaged' if the checkpoint is corrupt, or missing although frames exist.
  */
 export async function isLogInitialised(disk: Disk): Promise<boolean> {
   if ((await readMark(disk)) !== undefined) return true;
@@ -48,9 +48,9 @@ export async function isLogInitialised(disk: Disk): Promise<boolean> {
 }
 
 /**
- * Makes an empty log behind `base`. A crash leaves either nothing that counts or the whole; may then be called again.
+ * Atomically creates an empty log after `base`. Safe to repeat after a crash.
  *
- * @param base What the first entry follows: index 0, or where a backup ended.
+ * @param base The predecessor of the first entry: index 0, or the end of a backup.
  */
 export async function initialiseLog(
   disk: Disk,
@@ -64,15 +64,15 @@ export async function initialiseLog(
   await disk.syncDirectory('');
   for (const number of await segmentNumbers(disk)) await disk.remove(segmentPath(number));
   const first = await createSegment(disk, 1, segmentBytes);
-  // Only the mark makes it a log, so it comes last.
+  // The checkpoint commits the creation, so it is written last.
   await writeMark(disk, { base, membership, firstSegment: first.number, firstSequence: 1, durableSequence: 1 });
 }
 
 /**
- * Wipes a torn last write, removes what a crash left over, and makes durable what was read.
+ * Wipes a torn last write, removes crash leftovers, and makes the recovered data durable.
  *
- * @param keepsEarlier Segments before the log stay: they are what is left of it from before a repair.
- * @throws StorageError 'damaged' with file and offset; nothing was changed then.
+ * @param keepsEarlier Keeps segments before the log's start, which remain from before a repair.
+ * @throws StorageError 'damaged' with file and offset, before changing anything.
  */
 export async function recoverLog(
   disk: Disk,
@@ -82,11 +82,11 @@ export async function recoverLog(
 ): Promise<RecoveredSegments> {
   const { mark, problem: markProblem } = found;
   const scanned = scan.finish(known);
-  // From here on the disk is written. Names first: a mark that was renamed but not yet durable may not remove segments.
+  // Writes begin here. Sync the directories first: the checkpoint's rename must be durable before segments are removed.
   await disk.syncDirectory('');
   await disk.syncDirectory(logDirectory);
   const active = must(scanned.segments.at(-1), 'active segment');
-  // A spare may have been cut off in the making. It holds nothing, and is made again.
+  // A crash may have interrupted the creation of a spare segment. It is empty and will be recreated.
   const leftOver = numbers.filter((number) => {
     return number > active.number || (number < mark.firstSegment && !keepsEarlier);
   });
@@ -100,7 +100,7 @@ export async function recoverLog(
   return { mark, scanned, file, markProblem };
 }
 
-/** @throws StorageError 'damaged' where there is none that can be read. */
+/** @throws StorageError 'damaged' if there is no readable checkpoint. */
 export async function knownMark(disk: Disk): Promise<FoundMark> {
   const found = await findMark(disk);
   if (found !== undefined) return found;
@@ -123,7 +123,7 @@ export async function readLog(disk: Disk): Promise<ReadLog> {
     throw new StorageError(
       'damaged',
       segmentPath(expected),
-      'the segment is missing; the mark or a later one needs it',
+      'the segment is missing; the checkpoint or a later segment needs it',
     );
   }
   const scan = new LogScan(mark);
@@ -136,8 +136,8 @@ export async function readLog(disk: Disk): Promise<ReadLog> {
 }
 
 /**
- * Gives the memory back at once, where this version of Node can: otherwise it is kept until the whole heap is cleaned,
- * for which a quiet member may have no reason for hours.
+ * Frees the buffer immediately, if this Node version can. Otherwise it stays until a full garbage collection, which an
+ * idle member may not run for hours.
  */
 export function release({ buffer, byteLength }: Buffer): void {
   // A small buffer can share its memory with others.
@@ -146,7 +146,7 @@ export function release({ buffer, byteLength }: Buffer): void {
   transfer?.call(buffer, 0);
 }
 
-/** Sorted; files of other names are nobody's. */
+/** Returns the segment numbers in order. Ignores other files. */
 export async function segmentNumbers(disk: Disk): Promise<readonly number[]> {
   const names = await disk.list(logDirectory);
   const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
@@ -165,7 +165,7 @@ export async function readSegment(disk: Disk, number: number): Promise<Buffer> {
   }
 }
 
-/** Zeros over the pages of a write that was cut off, so that no page of it is ever taken for a later one's. */
+/** Zeroes the pages of a torn write, so that none can be mistaken for part of a later frame. */
 async function wipe(file: DiskFile, torn: TornFrame): Promise<void> {
   const end = torn.at + torn.pages * pageBytes;
   const zeros = Buffer.alloc(Math.min(wipeSliceBytes, end - torn.at));
@@ -175,8 +175,8 @@ async function wipe(file: DiskFile, torn: TornFrame): Promise<void> {
 }
 
 /**
- * Writes the last frame again where it stands. It was read, but perhaps from a cache whose sync failed in an earlier
- * process, which the disk lacks; all frames before it were durable before it was written.
+ * Rewrites the last frame in place. It may exist only in the page cache, if its sync failed in an earlier process. All
+ * earlier frames were durable before it was written.
  */
 async function confirm(file: DiskFile, last: LastFrame): Promise<void> {
   assert(file.path === last.path, () => `the last frame is in ${last.path}, not in the active ${file.path}`);

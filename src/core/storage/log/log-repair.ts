@@ -9,17 +9,17 @@ import type { Entry } from './log-types.ts';
 import { logDirectory, segmentPath } from './segment.ts';
 import { createSegment } from './segment-chain.ts';
 
-/** Up to where the flushed state has applied the log. */
+/** How far the flushed state has applied the log. */
 export interface AppliedPrefix {
   readonly index: number;
   readonly prefixHash: string;
 }
 
 /**
- * Where a damaged log can begin again: after the entries that the flushed state has applied, or else where it began.
- * Changes nothing.
+ * Finds where a corrupt log can restart: after the entries that the flushed state has applied, or else at its old
+ * start. Changes nothing.
  *
- * @throws StorageError 'damaged' where nobody can say where the log began.
+ * @throws StorageError 'damaged' if the start of the log is unknown.
  */
 export async function restartOfDamagedLog(disk: Disk, applied: AppliedPrefix): Promise<CompactionMark> {
   const { mark } = await knownMark(disk);
@@ -39,19 +39,19 @@ export function membershipAfter(before: MembershipRecord, entries: readonly Entr
   return newest === undefined ? before : decodeMembership(newest.data);
 }
 
-/** Makes the log begin at this mark, in a new segment. Those before it stay as they are. */
+/** Starts the log at this checkpoint in a new segment. Earlier segments are left untouched. */
 export async function beginLogAt(disk: Disk, mark: CompactionMark, segmentBytes: number): Promise<void> {
   await createSegment(disk, mark.firstSegment, segmentBytes);
   await writeMark(disk, mark);
 }
 
-/** Removes what was left of a damaged log. `first`: the first segment of the log that has taken its place. */
+/** Removes the remains of a corrupt log. `first` is the first segment of its replacement. */
 export async function removeSegmentsBefore(disk: Disk, first: number): Promise<void> {
   for (const number of await segmentNumbers(disk)) if (number < first) await disk.remove(segmentPath(number));
   await disk.syncDirectory(logDirectory);
 }
 
-/** The entries after the mark up to the first damage. */
+/** The entries between the checkpoint and the first corruption. */
 async function intactEntries(disk: Disk, mark: CompactionMark, numbers: readonly number[]): Promise<readonly Entry[]> {
   const scan = new LogScan(mark);
   try {

@@ -8,18 +8,18 @@ import type { Entry } from './log-types.ts';
 import type { Segment } from './segment.ts';
 import { segmentPath } from './segment.ts';
 
-/** What is known from elsewhere of how far the log must reach. */
+/** External evidence of how far the log must reach. */
 export interface KnownProgress {
   /** Applied index of the flushed state, which is never beyond the durable log. */
   readonly appliedIndex: number;
   /**
-   * Index of the last snapshot that was installed, if any. A log that ends below it was not yet restarted there, so
-   * that the state is rightly ahead of it.
+   * Index of the last installed snapshot, if any. A log that ends below it has not been restarted yet, so the state is
+   * legitimately ahead.
    */
   readonly installedIndex?: number;
 }
 
-/** A write that a crash cut off: its pages are to be wiped. */
+/** A write interrupted by a crash. Its pages must be wiped. */
 export interface TornFrame {
   readonly segment: number;
   readonly path: string;
@@ -28,12 +28,12 @@ export interface TornFrame {
   readonly pages: number;
 }
 
-/** Everything that the segments say. */
+/** The result of scanning all segments. */
 export interface ScannedLog {
   /** From base.index + 1 on. */
   readonly entries: readonly Entry[];
   readonly commit: number;
-  /** From the mark's first one to the active one, the last that holds a frame. */
+  /** From the checkpoint's first segment to the active one, which is the last with a frame. */
   readonly segments: readonly Segment[];
   readonly nextSequence: number;
   readonly lastFrame: LastFrame | undefined;
@@ -54,22 +54,21 @@ interface Place {
 }
 
 /**
- * Reads segments in the order of their numbers and tells a torn last write from damage. Every frame carries the next
- * sequence and the prefix hash before it, so the log is whole up to the first place where the expected frame does not
- * stand. What stands there is TORN, and may be wiped, only if all from there on is zero or a page of this one frame at
- * its own place, and if neither the mark nor the flushed state says that the frame was durable. All else is DAMAGED,
- * and throws.
+ * Reads segments in order and distinguishes a torn last write from corruption. Every frame carries its sequence and the
+ * preceding prefix hash, so the log is intact up to the first place where the expected frame is missing. The rest is
+ * TORN, and may be wiped, only if every page is zero or a correctly placed page of that one frame, and neither the
+ * checkpoint nor the flushed state shows that the frame was durable. Anything else is CORRUPT and throws.
  */
 export class LogScan {
   readonly #mark: CompactionMark;
   readonly #segments: Segment[] = [];
   #nextSequence: number;
-  /** Greatest that a frame carries. */
+  /** The highest commit index in any frame. */
   #commit = 0;
   #lastFrame: LastFrame | undefined;
   #end: Place | undefined;
   #torn: (TornFrame & { readonly head: Frame | undefined; readonly badAt: number }) | undefined;
-  /** Contiguous; the first may lie before the mark's base. Undefined until the first frame. */
+  /** Contiguous; the first may lie before the checkpoint's base. Undefined until the first frame. */
   #list: { start: number; hashBefore: string; entries: Entry[] } | undefined;
 
   constructor(mark: CompactionMark) {
@@ -92,17 +91,17 @@ export class LogScan {
       this.#accept(path, at, whole, reading.frame);
       at += reading.frame.pages * pageBytes;
     }
-    // A part of the segment would keep the whole of it in memory.
+    // Copy, since a slice would keep the whole segment in memory.
     if (first !== undefined && this.#lastFrame !== undefined) {
       this.#lastFrame = { ...this.#lastFrame, bytes: Buffer.from(this.#lastFrame.bytes) };
     }
     this.#segments.push({ number, path, pages: whole.byteLength / pageBytes, first, usedBytes: at });
-    // A frame that does not fit into the rest of a segment stands at the begin of the next.
+    // A frame that does not fit into the rest of a segment goes at the start of the next.
     if (first !== undefined || this.#end === undefined) this.#end = { path, at };
     if (at < whole.byteLength) this.#judgeRest(number, path, whole, at, reading);
   }
 
-  /** Those after the base that were read so far. Only `finish` checks that they follow it. */
+  /** The entries after the base that were read so far. Only `finish` checks that they follow it. */
   entries(): readonly Entry[] {
     const list = this.#list;
     return list === undefined ? [] : list.entries.slice(Math.max(0, this.#mark.base.index + 1 - list.start));
@@ -123,7 +122,7 @@ export class LogScan {
     const commit = Math.max(this.#commit, base.index);
     const head = this.#torn?.head;
     if (head !== undefined && head.firstIndex <= Math.max(commit, restartDue ? 0 : appliedIndex)) {
-      throw damaged(end, `the frame is not whole, but its first entry ${head.firstIndex} was committed`);
+      throw damaged(end, `the frame is incomplete, but its first entry ${head.firstIndex} was committed`);
     }
     assert(commit <= lastIndex, () => `commit is ${commit}, the last entry ${lastIndex}`);
     const entries = this.entries();
@@ -143,12 +142,12 @@ export class LogScan {
     };
   }
 
-  /** The whole pages of it. Only a spare segment, whose making a crash cut off, may have any other size. */
+  /** Truncates to whole pages. Only a spare segment whose creation was interrupted may have an invalid size. */
   #checkedSize(number: number, path: string, bytes: Buffer): Buffer {
     const wholeBytes = bytes.byteLength - (bytes.byteLength % pageBytes);
     const unfinished = wholeBytes !== bytes.byteLength || wholeBytes < 2 * pageBytes;
     if (unfinished && (number === this.#mark.firstSegment || bytes.some((byte) => byte !== 0))) {
-      throw damaged({ path, at: bytes.byteLength }, `the file ends here, which is no size of a segment`);
+      throw damaged({ path, at: bytes.byteLength }, `the file ends here, which is not a valid segment size`);
     }
     return bytes.subarray(0, wholeBytes);
   }
@@ -169,7 +168,7 @@ export class LogScan {
     this.#lastFrame = { path, at, bytes: bytes.subarray(at, end), entryCount: frame.entryCount };
   }
 
-  /** Puts the frame's entries behind those they follow; what they supersede goes. */
+  /** Appends the frame's entries and drops any that they supersede. */
   #join(place: Place, frame: Frame, entries: readonly Entry[]): void {
     const { base } = this.#mark;
     const { firstIndex, previousHash } = frame;
@@ -180,8 +179,8 @@ export class LogScan {
       throw damaged(place, `the empty frame says that entry ${firstIndex} comes next, expected ${next}`);
     }
     if (list === undefined || firstIndex < list.start) {
-      // What stands before was in segments that are removed. The frame itself may be superseded by a later one that
-      // begins at or below the base, so whether all this joins the base is looked at in the end.
+      // Earlier entries were in removed segments. A later frame that begins at or below the base may still supersede
+      // this one, so the link to the base is only checked at the end.
       this.#list = { start: firstIndex, hashBefore: previousHash, entries: [...entries] };
       return;
     }
@@ -198,7 +197,7 @@ export class LogScan {
     return list === undefined ? this.#mark.base.index : list.start + list.entries.length - 1;
   }
 
-  /** What the entries follow, or the entry at the base where that is still there, must be what the mark names. */
+  /** Verifies the checkpoint against the hash before the first entry, or against the base entry if it still exists. */
   #checkBase(): void {
     const { base } = this.#mark;
     const list = this.#list;
@@ -215,7 +214,7 @@ export class LogScan {
     throw damaged(place, `entry ${base.index} ${says}, ${names}`);
   }
 
-  /** Looks at all from `at` on, where the expected frame does not stand. */
+  /** Classifies the rest of a segment from `at`, where the expected frame is missing, as empty, torn or corrupt. */
   #judgeRest(number: number, path: string, bytes: Buffer, at: number, reading: FrameReading): void {
     const rest = examineRest(bytes, at, number, this.#torn === undefined ? this.#nextSequence : undefined);
     const torn = this.#torn;
@@ -226,7 +225,7 @@ export class LogScan {
     const end = must(this.#end, 'end of the log');
     if (rest.intact !== undefined) {
       const missing = torn ?? (reading.kind === 'bad' ? { path, at: reading.at } : end);
-      const text = `frame ${this.#nextSequence} is not whole here, but a later frame is intact in ${path} at byte`;
+      const text = `frame ${this.#nextSequence} is incomplete here, but a later frame is intact in ${path} at byte`;
       throw damaged({ path: missing.path, at: torn?.badAt ?? missing.at }, `${text} ${rest.intact}`);
     }
     if (rest.strayAt !== undefined) {
@@ -244,13 +243,13 @@ export class LogScan {
 interface Rest {
   /** Last page that is not zero. */
   readonly lastPageAt: number | undefined;
-  /** First page that is neither zero nor the expected frame's at its own place. */
+  /** First page that is neither zero nor a correctly placed page of the expected frame. */
   readonly strayAt: number | undefined;
   /** First intact frame. */
   readonly intact: number | undefined;
 }
 
-/** @param sequence Of the frame whose pages may stand here; undefined where none may. */
+/** @param sequence The frame whose pages are allowed here, if any. */
 function examineRest(bytes: Buffer, at: number, segment: number, sequence: number | undefined): Rest {
   let lastPageAt: number | undefined;
   let strayAt: number | undefined;

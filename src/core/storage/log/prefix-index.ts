@@ -1,10 +1,10 @@
 import { assert, assertEqual, must } from '../../../base/assert.ts';
 import type { Entry, LogBase } from './log-types.ts';
 
-/** Term and prefix hash of every kept entry: what a frame says of the entry before it, and what a base must be. */
+/** Term and prefix hash of every retained entry. Used to link frames and to verify a new base. */
 export class PrefixIndex {
   #base: LogBase;
-  /** Of the entries from #base.index + 1 on; both of one length. */
+  /** Parallel arrays for the entries from #base.index + 1 on. */
   #terms: number[] = [];
   #hashes: string[] = [];
 
@@ -32,7 +32,7 @@ export class PrefixIndex {
     };
   }
 
-  /** Takes the entry as the last one; those from its index on are gone. */
+  /** Appends the entry, dropping any from its index on. */
   push(entry: Entry): void {
     assert(entry.index > this.#base.index && entry.index <= this.lastIndex + 1, () => {
       return `entry ${entry.index} does not continue the log: ${this.#range()}`;
@@ -59,7 +59,7 @@ export class PrefixIndex {
     this.#base = base;
   }
 
-  /** Forgets everything; the log goes on behind `base`. */
+  /** Drops all entries. The log continues after `base`. */
   restart(base: LogBase): void {
     this.#base = base;
     this.#terms = [];

@@ -6,32 +6,32 @@ import { pageBytes } from './frame.ts';
 import type { Segment } from './segment.ts';
 import { logDirectory, segmentPath } from './segment.ts';
 
-/** How often it is tried whether a full disk has room for the spare, ms. */
+/** Retry interval for creating the spare segment on a full disk. */
 const tryAgainMs = 500;
 
 /**
- * The segment files of one log in use: the active one, those before it, and a spare that is made ahead so that no write
- * waits for its zeros. On a full disk, the spare waits for room, and the log with it once the active segment is full.
- * Segments are never used again; their numbers only rise. One write at a time.
+ * The segment files of an open log: the active one, its predecessors, and a preallocated spare, so that writes do not
+ * wait for zero-filling. On a full disk the spare waits for space, and so does the log once the active segment is full.
+ * Segments are never reused; their numbers only increase. One write at a time.
  */
 export class SegmentChain {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #segmentBytes: number;
   readonly #onFailure: (error: unknown) => void;
-  /** From the first that counts to the active one; never empty. */
+  /** From the log's first segment to the active one; never empty. */
   #segments: readonly Segment[];
   #file: DiskFile;
   /** The next segment, zero-filled, synced and with a durable name once this resolves. */
   #spare: Promise<Segment>;
   #isClosed = false;
-  /** Ends the wait for room. */
+  /** Cuts short the wait for free space. */
   #tryNow: () => void = () => undefined;
 
   /**
-   * @param segments From the first that counts to the active one. No file with a higher number exists.
-   * @param file The active one's.
-   * @param onFailure Told when the spare cannot be made, which ends the log.
+   * @param segments From the log's first segment to the active one. No file with a higher number exists.
+   * @param file The active segment's file.
+   * @param onFailure Called if the spare cannot be created, which is fatal for the log.
    */
   constructor(
     disk: Disk,
@@ -58,7 +58,7 @@ export class SegmentChain {
     return this.#segments.reduce((sum, segment) => sum + segment.usedBytes, 0);
   }
 
-  /** Goes on to the spare segment where the active one has no room for so many pages. */
+  /** Switches to the spare segment if `pages` do not fit into the active one. */
   async makeRoom(pages: number): Promise<void> {
     const { active } = this;
     if (active.usedBytes / pageBytes + pages <= active.pages) return;
@@ -68,7 +68,7 @@ export class SegmentChain {
     this.#segments = [...this.#segments, next];
   }
 
-  /** Writes a frame behind the last one; durable when it resolves. */
+  /** Writes a frame after the last one; durable when it resolves. */
   async write(bytes: Buffer, first: { readonly sequence: number; readonly index: number }): Promise<void> {
     const { active } = this;
     await this.#file.writeDurably(active.usedBytes, bytes);
@@ -78,7 +78,7 @@ export class SegmentChain {
   }
 
   /**
-   * The first segment that is needed when the log begins behind entry `baseIndex`: the last one whose first frame
+   * The first segment that is needed when the log begins after entry `baseIndex`: the last one whose first frame
    * begins at or before the entry that follows. All that came before that frame is at or below the base, or superseded
    * by it.
    */
@@ -87,7 +87,7 @@ export class SegmentChain {
     return needed ?? must(this.#segments[0], 'first segment');
   }
 
-  /** Removes the segments before this one, and their names durably. */
+  /** Durably removes the segments before this one. */
   async removeBefore(number: number): Promise<void> {
     const removed = this.#segments.filter((segment) => segment.number < number);
     if (removed.length === 0) return;
@@ -102,7 +102,7 @@ export class SegmentChain {
     return this.#spare;
   }
 
-  /** Leaves all segments for the next one, and removes them. */
+  /** Switches to `next` and removes all earlier segments. */
   async restart(next: Segment): Promise<void> {
     await this.#enter(next);
     this.#segments = [...this.#segments, next];
@@ -112,7 +112,7 @@ export class SegmentChain {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#tryNow();
-    // Its failure was told already.
+    // Any failure has already been reported.
     await this.#spare.catch(() => undefined);
     await this.#file.close();
   }
@@ -141,7 +141,7 @@ export class SegmentChain {
       } catch (error) {
         if (this.#isClosed || !isWithoutRoom(error)) throw error;
       }
-      // What was written of it takes the room for which it waits.
+      // The partial file would occupy the space that we are waiting for.
       if (await this.#disk.exists(path)) await this.#disk.remove(path);
       await new Promise<void>((resolve) => {
         this.#tryNow = resolve;

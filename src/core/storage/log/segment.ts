@@ -17,7 +17,7 @@ export interface Segment {
   readonly number: number;
   readonly path: string;
   readonly pages: number;
-  /** Of the first frame in it; undefined while it holds none. */
+  /** The segment's first frame. Undefined while it is empty. */
   readonly first: { readonly sequence: number; readonly index: number } | undefined;
   /** Where the next frame goes: a multiple of the page size. */
   readonly usedBytes: number;
@@ -30,7 +30,7 @@ export function segmentPath(number: number): string {
   return `${logDirectory}/${number.toString(16).padStart(16, '0')}${suffix}`;
 }
 
-/** The number in a file's name; undefined where it is no segment's. */
+/** Parses a segment file name. Returns undefined for other names. */
 export function segmentNumber(name: string): number | undefined {
   const digits = /^([0-9a-f]{16})\.seg$/.exec(name)?.[1];
   if (digits === undefined) return undefined;

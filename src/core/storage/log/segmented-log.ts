@@ -33,11 +33,11 @@ export interface SegmentedLogOptions {
   readonly keepsEarlier?: boolean;
   /** Size of new segment files; a multiple of 4,096. Default 4 MiB. */
   readonly segmentBytes?: number;
-  /** A log that was idle for so long is sealed by an empty frame. Default 100. */
+  /** A log that was idle for this long is sealed by an empty frame. Default 100. */
   readonly sealIdleMs?: number;
   /**
-   * Told once, at the first failure, also one in the background: from then on nothing is written, and the process must
-   * end. Called after the calls that wait were rejected.
+   * Called once, at the first failure (including background ones), after pending calls are rejected. Nothing more is
+   * written, and the process must exit.
    */
   readonly onFailure: (error: Error) => void;
 }
@@ -51,15 +51,13 @@ interface Restart {
 }
 
 /**
- * The log in segment files. One frame is in flight at a time; whatever is appended meanwhile goes
- * into the next one. A conflict is undone by a later frame that begins lower, never by a cut. The last frame is never
- * left alone for long: damage to a last frame that was acknowledged cannot always be told from a torn write, so an idle
- * log is sealed by an empty frame.
+ * The log, stored in segment files. One frame is in flight at a time, and concurrent appends go into the next.
+ * Conflicting entries are superseded by a later frame, never truncated. Corruption of an acknowledged last frame can
+ * look like a torn write, so an idle log is soon sealed with an empty frame.
  *
- * A restart behind a snapshot and a compaction are both one replacement of the compaction mark, which names the first
- * segment that counts: a crash leaves the old log or the new one. All calls may be made at any time; appends and
- * restarts resolve in the order in which they were made, an append that a restart overtakes together with it. A
- * compaction that was overtaken does nothing.
+ * A compaction, or a restart after a snapshot, commits by replacing the checkpoint, which names the first segment: a
+ * crash leaves either the old log or the new one. Calls may overlap. Appends and restarts resolve in call order, and an
+ * append overtaken by a restart resolves with it. An overtaken compaction does nothing.
  */
 export class SegmentedLog implements EntryLog {
   readonly #disk: Disk;
@@ -70,10 +68,10 @@ export class SegmentedLog implements EntryLog {
   readonly #chain: SegmentChain;
   readonly #encoder = new FrameEncoder();
   readonly #queue = new AppendQueue();
-  /** Of the log as it is once all that waits is written. */
+  /** Describes the log including pending appends. */
   readonly #index: PrefixIndex;
   #mark: CompactionMark;
-  /** Greatest commit index told. Invariant: no entry at or below it is superseded any more. */
+  /** Highest reported commit index. Invariant: no entry at or below it is superseded any more. */
   #commit: number;
   /** Last index in the frames that are durable. */
   #writtenIndex: number;
@@ -88,7 +86,7 @@ export class SegmentedLog implements EntryLog {
   #sealDue = false;
   #sealTimer: Timer | undefined;
   #running: Promise<void> | undefined;
-  /** Compactions and restarts, one after the other. */
+  /** Serializes compactions and restarts. */
   #marking: Promise<unknown> = Promise.resolve();
   #failure: Error | undefined;
   #closed: Promise<void> | undefined;
@@ -119,7 +117,7 @@ export class SegmentedLog implements EntryLog {
     return isLogInitialised(disk);
   }
 
-  /** Makes a new log behind `base` on a disk without one; open it afterwards. Safe to repeat after a crash. */
+  /** Creates a new log after `base` on a disk without one; open it afterwards. Safe to repeat after a crash. */
   static initialise(
     disk: Disk,
     base: LogBase,
@@ -130,11 +128,11 @@ export class SegmentedLog implements EntryLog {
   }
 
   /**
-   * Opens the log: what was read is durable when this resolves. One at a time for one disk.
+   * Opens the log; the recovered data is durable when this resolves. Only one log may be open per disk.
    *
    * @param read Default: the log is read now.
-   * @throws StorageError 'damaged' with file and byte offset where anything is missing that was, or may have been,
-   *   acknowledged. Only a write that a crash cut off is wiped.
+   * @throws StorageError 'damaged' with file and byte offset if anything is missing that may have been acknowledged.
+   * Only a torn write is wiped.
    */
   static async open(
     disk: Disk,
@@ -151,7 +149,7 @@ export class SegmentedLog implements EntryLog {
   }
 
   get durableIndex(): number {
-    // The log of which this would speak does not exist yet.
+    // The restarted log is not on disk yet.
     if (this.#restart !== undefined || this.#restarting) return 0;
     const superseded = Math.min(this.#inFlight?.entries[0]?.index ?? Infinity, this.#queue.firstIndex ?? Infinity);
     return Math.min(this.#writtenIndex, superseded - 1);
@@ -236,7 +234,7 @@ export class SegmentedLog implements EntryLog {
     if (this.#closed !== undefined) throw new StorageError('refused', logDirectory, 'the log is closed');
   }
 
-  /** Checks the relations that the disk format relies on, and makes the entries the log's last ones. */
+  /** Checks the invariants of the disk format, and adds the entries to the index. */
   #take(entries: readonly Entry[], commit: number): void {
     assertSafeInteger(commit, 'commit index');
     let previous = entries[0] === undefined ? undefined : this.#index.at(entries[0].index - 1);
@@ -278,7 +276,7 @@ export class SegmentedLog implements EntryLog {
   }
 
   async #run(): Promise<void> {
-    // What the same turn appends goes into the same frame.
+    // Batch appends from the same turn into one frame.
     await Promise.resolve();
     while (this.#hasWork && this.#failure === undefined) {
       if (this.#restart !== undefined) await this.#performRestart(this.#restart);
@@ -292,7 +290,7 @@ export class SegmentedLog implements EntryLog {
     const { entries, waiters } = batch;
     const firstIndex = entries[0]?.index ?? this.#writtenIndex + 1;
     const lastIndex = firstIndex + entries.length - 1;
-    // Asked before anything can supersede the entry that this frame follows.
+    // Read before anything can supersede the entry that this frame follows.
     const previousHash = this.#index.at(firstIndex - 1).hash;
     this.#inFlight = batch;
     let payloadBytes = 0;
@@ -303,7 +301,7 @@ export class SegmentedLog implements EntryLog {
     const sequence = this.#nextSequence;
     const head = { sequence, segment, segmentPages, firstIndex, commit, previousHash };
     await this.#chain.write(this.#encoder.encode(head, entries), { sequence, index: firstIndex });
-    // A failure in the background has rejected whoever waits: nothing is acknowledged after it.
+    // A background failure has already rejected the waiters. Acknowledge nothing after it.
     if (this.#failure !== undefined) return;
     this.#nextSequence += 1;
     this.#writtenIndex = lastIndex;
@@ -314,8 +312,8 @@ export class SegmentedLog implements EntryLog {
   }
 
   /**
-   * The new mark names a segment that no frame was written to: with its replacement the old log has ended and the new
-   * one has begun, empty. Before, the new segment is a spare of the old log; after, the old segments are left-overs.
+   * The new checkpoint names an empty segment, so writing it atomically switches to a new, empty log. Before that, the
+   * new segment is just a spare; afterwards, the old segments are leftovers.
    */
   async #performRestart(restart: Restart): Promise<void> {
     const { base, membership, waiters } = restart;
@@ -345,7 +343,7 @@ export class SegmentedLog implements EntryLog {
     for (const waiter of waiters) waiter.resolve();
   }
 
-  /** Runs after all that was handed in before; a failure ends the log. */
+  /** Runs `work` after all previously queued work. A failure is fatal for the log. */
   async #exclusively(work: () => Promise<void>): Promise<void> {
     const turn = this.#marking.then(async () => {
       this.#checkSound();
@@ -361,7 +359,7 @@ export class SegmentedLog implements EntryLog {
     if (this.#failure !== undefined) return;
     this.#sealTimer = this.#clock.setTimer(this.#sealIdleMs, () => {
       this.#sealTimer = undefined;
-      // When it is not idle, the end of the work sets the timer again.
+      // If the log is busy, the timer is rearmed when the work ends.
       if (this.#sealed || this.#running !== undefined || this.#closed !== undefined) return;
       this.#sealDue = true;
       this.#wake();
@@ -371,7 +369,7 @@ export class SegmentedLog implements EntryLog {
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
     const failure = error instanceof Error ? error : new Error(String(error));
-    // What waits is forgotten below, but what it supersedes is not durable any the more.
+    // Pending appends are dropped below, but the entries that they supersede must not count as durable again.
     this.#writtenIndex = this.durableIndex;
     this.#failure = failure;
     this.#sealTimer?.cancel();

@@ -13,7 +13,7 @@ import { isCount } from '../strict-json.ts';
  *   snapshot: exactly as `encodeSnapshot` makes it; it ends with a SHA-256
  * It holds the whole state, the records of request ids too, because the state hash of the cluster covers them and so
  * proves the whole content. A restore leaves these records out: their clients belong to the old cluster.
- * All later versions read this format. They may add fields to the head, which older versions pass over.
+ * All later versions read this format. They may add fields to the header, which older versions ignore.
  */
 const magic = Buffer.from('RCBK');
 const backupFormat = 1;
@@ -25,19 +25,19 @@ export interface BackupHead {
   readonly memberId: string;
   /** Wall clock of the member when it began the backup. */
   readonly timeMs: number;
-  /** Of the program that wrote it. */
+  /** The Rollcall version that wrote the backup. */
   readonly version: string;
-  /** In force on the member then. The state needs no higher level. */
+  /** The member's feature level at that time. The state needs no higher one. */
   readonly featureLevel: number;
-  /** Of the last entry in the state. */
+  /** Index of the last entry applied to the state. */
   readonly appliedIndex: number;
   readonly revision: number;
 }
 
-/** A file is no backup, is damaged or cut off, or comes from a newer version. The message says what to do. */
+/** The file is not a backup, is corrupt or truncated, or comes from a newer version. Includes advice. */
 export class BackupFileError extends Error {
   override readonly name = 'BackupFileError';
-  /** Byte of the file at which the part begins that is wrong. */
+  /** Byte offset at which the invalid part begins. */
   readonly offset: number;
   readonly problem: string;
   readonly advice: string;
@@ -52,7 +52,7 @@ export class BackupFileError extends Error {
 
 const otherBackup = 'Copy the file once more, or use another backup';
 
-/** @param snapshotChunks What `encodeSnapshot` makes of the state that `head` names. */
+/** @param snapshotChunks The output of `encodeSnapshot` for the state that `head` describes. */
 export async function* encodeBackup(
   head: BackupHead,
   snapshotChunks: AsyncIterable<Uint8Array>,
@@ -62,11 +62,11 @@ export async function* encodeBackup(
 }
 
 /**
- * Yields all pairs in byte order of their keys, and holds only one chunk of them. Nothing may be relied upon before the
- * last one was read: the hashes of the file and of the state are compared at its end.
+ * Yields all pairs in byte order of keys, buffering only one chunk. Trust nothing until the iteration ends, when the
+ * file and state hashes are verified.
  *
- * @param onHead Called before the first pair; what it throws ends the reading.
- * @throws BackupFileError; what `chunks` throws.
+ * @param onHead Called before the first pair. It may throw to abort.
+ * @throws BackupFileError, or any error from `chunks`.
  */
 export async function* readBackup(
   chunks: AsyncIterable<Uint8Array>,
@@ -97,7 +97,7 @@ export async function* readBackup(
       if (pairs.length > 0) yield pairs;
     }
   }
-  if (found === undefined) throw new BackupFileError(start.length, 'ends within its head', otherBackup);
+  if (found === undefined) throw new BackupFileError(start.length, 'ends within its header', otherBackup);
   const { bytes } = found;
   const { head, records } = inBackup(bytes, () => decoder.finish());
   const stateHash = hash.hex();
@@ -142,12 +142,12 @@ function decodeBackupHead(start: Buffer): FoundHead | undefined {
   }
   const jsonBytes = start.readUInt32BE(6);
   if (jsonBytes > checkedJsonBytesMax) {
-    throw new BackupFileError(6, `says that its head has ${jsonBytes} bytes, which cannot be right`, otherBackup);
+    throw new BackupFileError(6, `declares an invalid header size of ${jsonBytes} bytes`, otherBackup);
   }
   const bytes = fixedBytes + jsonBytes;
   if (start.length < bytes) return undefined;
   const head = headOf(start.subarray(fixedBytes, bytes));
-  if (head === undefined) throw new BackupFileError(fixedBytes, 'its head is damaged', otherBackup);
+  if (head === undefined) throw new BackupFileError(fixedBytes, 'its header is corrupt', otherBackup);
   return { head, bytes };
 }
 
@@ -173,13 +173,13 @@ function checkHeads(head: BackupHead, { mark }: SnapshotHead): void {
   if (head.appliedIndex === mark.index && head.revision === mark.revision) return;
   throw new BackupFileError(
     fixedBytes,
-    `its head names revision ${head.revision} at index ${head.appliedIndex}, its state revision ${mark.revision} at ` +
+    `its header has revision ${head.revision} at index ${head.appliedIndex}, its state revision ${mark.revision} at ` +
       `index ${mark.index}`,
     otherBackup,
   );
 }
 
-/** Offsets of the snapshot as offsets of the file that holds it. */
+/** Translates error offsets from the snapshot to the enclosing file. */
 function inBackup<T>(snapshotAt: number, read: () => T): T {
   try {
     return read();

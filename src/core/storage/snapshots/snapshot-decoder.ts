@@ -19,12 +19,12 @@ import { firstStateKey, stateKeyBytesMax, stateValueBytesMax } from '../state/st
 import type { StateChange } from '../state/state-store.ts';
 
 /**
- * A received snapshot is broken, cut off or of an unknown format. The fault of the sender or of the way here, never of
- * the own disk: the receiver throws the snapshot away and asks again.
+ * A received snapshot is corrupt, truncated or in an unknown format. The sender or the network is at fault, never the
+ * local disk, so the receiver discards it and requests another.
  */
 export class SnapshotStreamError extends Error {
   override readonly name = 'SnapshotStreamError';
-  /** Byte of the stream at which the part begins that is wrong. */
+  /** Byte offset at which the invalid part begins. */
   readonly offset: number;
   readonly problem: string;
 
@@ -48,14 +48,14 @@ export class SnapshotDecoder {
   /** Its first #pendingBytes were received and not yet decoded. */
   #pending: Buffer = Buffer.alloc(0);
   #pendingBytes = 0;
-  /** With fewer pending bytes than this no step can be made; bounded by the largest head or record. */
+  /** Bytes needed for the next step; at most the size of the largest header or record. */
   #needBytes = headFixedBytes;
   /** Bytes decoded. */
   #offset = 0;
   #records = 0;
   #lastKey: Buffer | undefined;
 
-  /** Known once its bytes have come. */
+  /** Undefined until the header has arrived. */
   get head(): SnapshotHead | undefined {
     return this.#head;
   }
@@ -67,9 +67,10 @@ export class SnapshotDecoder {
    */
   push(chunk: Uint8Array): readonly StateChange[] {
     assert(this.#state !== 'broken', 'a broken snapshot is not decoded on');
-    if (chunk.length > chunkBytesMax) this.#fail(`chunk of ${chunk.length} bytes, at most ${chunkBytesMax} are sent`);
+    if (chunk.length > chunkBytesMax)
+      this.#fail(`chunk of ${chunk.length} bytes, at most ${chunkBytesMax} are allowed`);
     if (chunk.length === 0) return [];
-    if (this.#state === 'done') this.#fail('goes on after its trailer');
+    if (this.#state === 'done') this.#fail('has extra data after its trailer');
     const arrived = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     if (this.#pendingBytes + arrived.length < this.#needBytes) {
       this.#keep(arrived);
@@ -85,18 +86,18 @@ export class SnapshotDecoder {
     }
     this.#hashed(bytes.subarray(0, at));
     const rest = bytes.subarray(at);
-    if (this.#isDone() && rest.length > 0) this.#fail('goes on after its trailer');
+    if (this.#isDone() && rest.length > 0) this.#fail('has extra data after its trailer');
     this.#pendingBytes = 0;
     if (rest.length > 0) this.#keep(rest);
-    // Pairs go with the chunk that they are views of; what is kept for the next push is a copy.
+    // The key is a view of this chunk, so copy it for the next push.
     if (pairs.length > 0 && this.#lastKey !== undefined) this.#lastKey = Buffer.from(this.#lastKey);
     return pairs;
   }
 
   /**
-   * The stream has ended.
+   * Call at the end of the stream.
    *
-   * @throws SnapshotStreamError unless the whole snapshot came, and its trailer matched.
+   * @throws SnapshotStreamError unless the snapshot is complete and its trailer matches.
    */
   finish(): { readonly head: SnapshotHead; readonly records: number } {
     if (this.#state !== 'done' || this.#head === undefined) {
@@ -106,8 +107,8 @@ export class SnapshotDecoder {
   }
 
   /**
-   * Copies bytes until there are enough of them. The room for all that the next step needs is taken at once, so that
-   * neither many small chunks nor a large record cost more than one copy of each byte.
+   * Buffers bytes until the next step has enough. Allocates the full size at once, so each byte is copied only once,
+   * even with small chunks or a large record.
    */
   #keep(bytes: Buffer): void {
     const total = this.#pendingBytes + bytes.length;
@@ -137,10 +138,10 @@ export class SnapshotDecoder {
     const format = bytes.readUInt16BE(4);
     if (format !== snapshotFormat) this.#fail(`has format ${format}, this version knows only ${snapshotFormat}`);
     const jsonBytes = bytes.readUInt32BE(6);
-    if (jsonBytes > headJsonBytesMax) this.#fail(`head of ${jsonBytes} bytes, at most ${headJsonBytesMax} are sent`);
+    if (jsonBytes > headJsonBytesMax) this.#fail(`head of ${jsonBytes} bytes, at most ${headJsonBytesMax} are allowed`);
     if (!this.#has(bytes, headFixedBytes + jsonBytes)) return 0;
     this.#head = decodeHeadJson(bytes.subarray(headFixedBytes, headFixedBytes + jsonBytes));
-    if (this.#head === undefined) this.#fail('head cannot be read by this version');
+    if (this.#head === undefined) this.#fail('header cannot be read by this version');
     this.#state = 'records';
     this.#needBytes = 1;
     return headFixedBytes + jsonBytes;
@@ -150,9 +151,9 @@ export class SnapshotDecoder {
     if (!this.#has(bytes, recordFixedBytes)) return 0;
     const keyBytes = bytes.readUInt16BE(1);
     const valueBytes = bytes.readUInt32BE(3);
-    if (keyBytes > stateKeyBytesMax) this.#fail(`key of ${keyBytes} bytes, at most ${stateKeyBytesMax} are sent`);
+    if (keyBytes > stateKeyBytesMax) this.#fail(`key of ${keyBytes} bytes, at most ${stateKeyBytesMax} are allowed`);
     if (valueBytes > stateValueBytesMax) {
-      this.#fail(`value of ${valueBytes} bytes, at most ${stateValueBytesMax} are sent`);
+      this.#fail(`value of ${valueBytes} bytes, at most ${stateValueBytesMax} are allowed`);
     }
     const end = recordFixedBytes + keyBytes + valueBytes;
     if (!this.#has(bytes, end)) return 0;
@@ -170,7 +171,7 @@ export class SnapshotDecoder {
   #readTrailer(bytes: Buffer): number {
     if (!this.#has(bytes, trailerFixedBytes + trailerHashBytes)) return 0;
     const count = bytes.readBigUInt64BE(1);
-    if (count !== BigInt(this.#records)) this.#fail(`trailer counts ${count} records, ${this.#records} came`);
+    if (count !== BigInt(this.#records)) this.#fail(`trailer counts ${count} records, ${this.#records} received`);
     this.#state = 'done';
     return trailerFixedBytes + trailerHashBytes;
   }

@@ -20,7 +20,7 @@ export const snapshotFormat = 1;
 export const chunkBytesMax = 256 * 1_024;
 
 export const headFixedBytes = 10;
-/** The largest membership there can be, and more. */
+/** More than the largest possible membership needs. */
 export const headJsonBytesMax = 256 * 1_024;
 export const recordTag = 1;
 export const recordFixedBytes = 7;
@@ -29,10 +29,9 @@ export const trailerTag = 2;
 export const trailerFixedBytes = 9;
 export const trailerHashBytes = 32;
 
-/** What a snapshot is, said at its beginning. */
 export interface SnapshotHead {
   readonly mark: StateMark;
-  /** In force at the mark's index. */
+  /** The membership at the checkpoint's index. */
   readonly membership: MembershipRecord;
 }
 

@@ -22,7 +22,7 @@ const readBatchMax = 1_000;
  * asks. The caller closes the snapshot afterwards, also when it stops early.
  *
  * @param membership In force at the snapshot's index.
- * @throws StorageError where the state cannot be read or is damaged; the receiver then sees no trailer.
+ * @throws StorageError if the state is unreadable or corrupt; the receiver then sees no trailer.
  */
 export async function* encodeSnapshot(
   snapshot: StateSnapshot,
@@ -62,11 +62,11 @@ export interface ReceivedSnapshot extends SnapshotHead {
 }
 
 /**
- * Fills a new staged state from the chunks of a snapshot and seals it. Takes a chunk only after the one before it was
- * stored. On any failure the staged state is discarded before the error is thrown on.
+ * Writes a snapshot's chunks to a new staged state and seals it. Reads a chunk only after storing the previous one. On
+ * failure, discards the staged state and rethrows.
  *
- * @param accept Called with the head before anything is stored; what it throws refuses the snapshot.
- * @throws SnapshotStreamError where the stream is broken; StorageError where the own disk is; what `chunks` throws.
+ * @param accept Called with the header before anything is stored. It may throw to reject the snapshot.
+ * @throws SnapshotStreamError for an invalid stream, StorageError for a local disk failure, or any error from `chunks`.
  */
 export async function receiveSnapshot(
   chunks: AsyncIterable<Uint8Array>,

@@ -1,6 +1,6 @@
 /*
- * The blocks of a flat file. Keys are ASCII. Numbers are little endian, except the length of a key: the state hash
- * reads it where it lies.
+ * Blocks of the startup cache. Keys are ASCII. Numbers are little endian, except the length of a key: the state hash
+ * reads it in place.
  *
  *   block  = length(4) checksum(4) record...
  *   record = valueLength(4) keyLength(4) key value
@@ -21,19 +21,19 @@ const mismatch = 'a value does not match its envelope';
 
 /** A block ends with the record that reaches this size. To load one takes some milliseconds. */
 export const blockBytesMin: number = 1_024 * 1_024;
-/** Of the records in one block. */
+/** Maximum total size of the records in one block. */
 export const blockBytesMax: number = blockBytesMin + recordHeadBytes + stateKeyBytesMax + stateValueBytesMax;
 
 /** Packs records into blocks. */
 export class BlockPacker implements RecordPacker {
   #bytes = Buffer.allocUnsafeSlow(blockBytesMin * 2);
-  /** Of `#bytes`, whose getter `buffer` is a call into V8 each time. */
+  /** Caches `#bytes.buffer`, since that getter calls into V8 each time. */
   #memory = this.#bytes.buffer;
   #view = new DataView(this.#memory);
   #end = blockHeadBytes;
   #checksum = 0;
 
-  /** Of all blocks that were taken. */
+  /** Running checksum of all blocks taken so far. */
   get checksum(): number {
     return this.#checksum;
   }
@@ -50,11 +50,11 @@ export class BlockPacker implements RecordPacker {
     return this.#end - blockHeadBytes >= blockBytesMin;
   }
 
-  /** The same for a value in its envelope. Throws unless the envelope matches. */
+  /** Like `add`, for a value in its envelope. Throws if the envelope's checksum does not match. */
   addSealed(key: string, sealed: Buffer): boolean {
     if (sealed.length < envelopeHeadBytes) throw new Error(mismatch);
     const keyAt = this.#reserve(key.length, sealed.length - envelopeHeadBytes);
-    // The key and the head then overwrite the envelope. To cut it off first would cost an object.
+    // The key and header then overwrite the envelope. Slicing it off first would allocate.
     this.#bytes.set(sealed, keyAt + key.length - envelopeHeadBytes);
     this.#writeKey(keyAt, key);
     const joined = new Uint8Array(this.#memory, keyAt, this.#end - keyAt);
@@ -101,7 +101,7 @@ export class BlockPacker implements RecordPacker {
   }
 }
 
-/** Hands out the records of a block, given without its head. */
+/** Calls `add` for each record of a block, given without its header. */
 export function unpackRecords(records: Buffer, add: TakePacked): void {
   const { length } = records;
   const view = new DataView(records.buffer, records.byteOffset, length);

@@ -1,14 +1,14 @@
 /*
- * A copy of all records of a state in one file, which loads much faster than LevelDB. It lies in LevelDB's directory,
- * so it is removed with its state. It is never synced: checksums find a torn one.
+ * The startup cache: all records of a state in one file, which loads much faster than LevelDB. It is kept in LevelDB's
+ * directory, so it is removed with its state. It is never synced: checksums detect a torn file.
  *
- *   file = magic(8) checksum(4) seal(32) block...        blocks: flat-blocks.ts
+ *   file = magic(8) checksum(4) digest(32) block...        blocks: flat-blocks.ts
  *
- * The checksum is that of the last block. The seal is a SHA-256 of the checksum, the mark, and LevelDB's files as the
- * stop left them. Every opening of LevelDB changes its files, so a flat file speeds up one start only.
+ * The checksum is that of the last block. The digest is a SHA-256 of the checksum, the checkpoint, and LevelDB's files
+ * at shutdown. Opening LevelDB changes its files, so the cache speeds up only one start.
  *
  * It is kept until LevelDB has been verified, since a corrupt LevelDB can be rebuilt from it (state-rebuild.ts). A
- * second, small file holds the mark for that.
+ * second, small file holds the checkpoint for that.
  */
 import { createHash } from 'node:crypto';
 import { type FileHandle, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -37,20 +37,20 @@ export interface FlatSource {
   readonly batches: AsyncIterable<readonly StateChange[] | HeldRange>;
   /** Closes LevelDB. Called after the last record. */
   readonly close: () => Promise<void>;
-  /** True: the time for the stop is used up. */
+  /** Whether the shutdown deadline has passed. */
   readonly isLate: () => boolean;
 }
 
-/** Writes the flat file into a directory of LevelDB. If it is late or fails, it rejects and leaves no file. */
+/** Writes the startup cache into a LevelDB directory. On timeout or failure, rejects and leaves no file. */
 export async function writeFlat(directory: string, source: FlatSource): Promise<void> {
-  const goOn = (): void => {
-    if (source.isLate()) throw new Error('the time for the stop is used up');
+  const throwIfLate = (): void => {
+    if (source.isLate()) throw new Error('the shutdown timeout has expired');
   };
   try {
     await withFile(join(directory, flatName), 'w', async (file) => {
       const packer = new BlockPacker();
       const writeBlock = async (): Promise<void> => {
-        goOn();
+        throwIfLate();
         await awaitPool(file.writeFile(packer.take()));
       };
       await awaitPool(file.writeFile(Buffer.alloc(headBytes)));
@@ -59,7 +59,7 @@ export async function writeFlat(directory: string, source: FlatSource): Promise<
       }
       if (!packer.isEmpty) await writeBlock();
       await source.close();
-      const head = headOf(packer.checksum, source.mark, await describeLevelFiles(directory, goOn));
+      const head = headOf(packer.checksum, source.mark, await describeLevelFiles(directory, throwIfLate));
       await awaitPool(file.write(head, 0, head.length, 0));
     });
     const mark = sealValue(markKey, encodeStateMark(source.mark));
@@ -75,8 +75,8 @@ function* packBatch(batch: readonly StateChange[], packer: BlockPacker): Iterabl
 }
 
 /**
- * Looks for a flat file. Call it before LevelDB is opened, and the result with LevelDB's mark. That returns undefined
- * if the file is missing, unreadable or not sealed for this state.
+ * Looks for a startup cache. Call it before opening LevelDB, then call the result with LevelDB's checkpoint. That
+ * returns undefined if the cache is missing, unreadable or does not match this state.
  */
 export async function findFlat(directory: string): Promise<(mark: StateMark) => FlatState | undefined> {
   try {
@@ -94,7 +94,7 @@ export async function findFlat(directory: string): Promise<(mark: StateMark) => 
   }
 }
 
-/** The flat file, whether or not its seal holds. Undefined if there is none of this format. */
+/** Returns the startup cache even if its digest does not match. Undefined if there is none in this format. */
 export async function findFlatCopy(directory: string): Promise<FlatCopy | undefined> {
   const head = await readHead(directory).catch(() => undefined);
   if (head?.length !== headBytes || !magic.equals(head.subarray(0, magic.length))) return undefined;
@@ -113,7 +113,7 @@ function readHead(directory: string): Promise<Buffer> {
   return withFile(join(directory, flatName), 'r', (file) => readNext(file, Buffer.alloc(headBytes)));
 }
 
-/** Never fails: a file that stays is not valid any more. */
+/** Never fails: a leftover file is no longer valid anyway. */
 export async function removeFlat(directory: string): Promise<void> {
   for (const name of [flatName, flatMarkName]) {
     await awaitPool(rm(join(directory, name), { force: true })).catch(() => undefined);
@@ -164,13 +164,13 @@ function headOf(checksum: number, mark: StateMark, files: string): Buffer {
   return head;
 }
 
-/** Name, size and CRC-32 of each file. Damage while the member is stopped changes this text. */
-async function describeLevelFiles(directory: string, goOn: () => void): Promise<string> {
+/** Name, size and CRC-32 of each file. Corruption while the member is stopped changes this text. */
+async function describeLevelFiles(directory: string, throwIfLate: () => void): Promise<string> {
   const names = (await awaitPool(readdir(directory))).filter((name) => levelFile.test(name));
   const buffer = Buffer.allocUnsafeSlow(blockBytesMin * 4);
   let text = '';
   for (const name of names.toSorted()) {
-    goOn();
+    throwIfLate();
     text += await withFile(join(directory, name), 'r', async (file) => {
       let [size, checksum] = [0, 0];
       for (let isMore = true; isMore; ) {

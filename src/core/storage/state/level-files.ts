@@ -19,10 +19,10 @@ export const readBatchBytes = 256 * 1_024;
 /**
  * Opens the LevelDB directory at `path`.
  *
- * @param presence 'new': the directory holds nothing yet. 'existing': LevelDB's own files must be there, which is
- *   checked before it is let in, since it would start an empty database in their place and delete the tables.
- * @throws StorageError 'damaged' where files are missing or LevelDB finds corruption, 'refused' where another process
- *   has it open, 'io' otherwise.
+ * @param presence 'new': the directory is empty. 'existing': LevelDB's files must exist. That is checked first, because
+ * LevelDB would otherwise create an empty database and delete the tables.
+ * @throws StorageError 'damaged' for missing or corrupt files, 'refused' if another process has it open, 'io'
+ * otherwise.
  */
 export async function openLevel(path: string, presence: 'new' | 'existing'): Promise<LevelDatabase> {
   if (presence === 'existing') await checkLevelFiles(path);
@@ -48,14 +48,14 @@ export async function closeLevel(database: LevelDatabase, path: string): Promise
   }
 }
 
-/** Of the files in a directory. LevelDB may add and remove some meanwhile. */
+/** Total size of the files in a directory. LevelDB may add and remove files concurrently. */
 export async function bytesOfFiles(path: string): Promise<number> {
   const names = await attempt(path, 'list', () => readdir(path));
   const sizes = await Promise.all(names.map((name) => statIfThere(join(path, name))));
   return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0);
 }
 
-/** The StorageError for what LevelDB threw; one that already is a StorageError passes. */
+/** Wraps a LevelDB error in a StorageError, unless it already is one. */
 export function levelError(path: string, action: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const codes = [error, causeOf(error)].map((one) => codeOf(one));
@@ -66,7 +66,7 @@ export function levelError(path: string, action: string, error: unknown): Storag
   if (codes.includes('LEVEL_LOCKED')) {
     return new StorageError('refused', path, `${message} (is another process using this directory?)`, options);
   }
-  // Of an open that failed, the cause tells more; without one, somebody closed what is being used.
+  // A failed open has a cause. Without one, the database was closed while in use.
   if (causeOf(error) === undefined && String(codes[0]).endsWith('_NOT_OPEN')) {
     return new StorageError('refused', path, message, options);
   }
@@ -114,7 +114,7 @@ async function readIfThere(path: string): Promise<Buffer | undefined> {
 }
 
 async function statIfThere(path: string): Promise<number | undefined> {
-  return attempt(path, 'look at', () => stat(path).then((found) => found.size, absent));
+  return attempt(path, 'stat', () => stat(path).then((found) => found.size, absent));
 }
 
 function absent(error: unknown): undefined {

@@ -21,15 +21,15 @@ type KeyRange = { readonly gte: string; readonly lt?: string };
 const allKeys: KeyRange = { gte: firstStateKey.toString() };
 /** Pairs in one read that fills blocks. */
 const flatBatchMax = 1_000;
-/** Of LevelDB's files. With less, a thread takes longer to start than it saves. */
+/** For a smaller database, starting a thread takes more time than it saves. */
 export const threadBytesMin: number = 2 * 1_024 * 1_024;
 
 /** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
 export type ThreadReader = (path: string, add: TakePacked) => Promise<void>;
 
 /**
- * The state in one LevelDB directory. Flushes go one at a time; reads and snapshots may go on beside them. After the
- * first error of any call every later one is refused, because LevelDB itself would go on and lose what it accepts.
+ * The state in one LevelDB directory. Flushes run one at a time; reads and snapshots may run concurrently. After the
+ * first error every call is rejected, because LevelDB itself would keep accepting writes and lose them.
  */
 export class LevelStateStore implements StateStore {
   readonly flat: FlatState | undefined;
@@ -61,7 +61,7 @@ export class LevelStateStore implements StateStore {
   /**
    * Opens a directory that is known to hold a state (sealed by LevelStagedState).
    *
-   * @throws StorageError 'damaged' where its files or its mark are missing or damaged; nothing is changed or deleted.
+   * @throws StorageError 'damaged' if its files or checkpoint are missing or corrupt; nothing is changed.
    */
   static async open(path: string, clock: Clock, reader?: ThreadReader): Promise<LevelStateStore> {
     const flatOf = await findFlat(path);
@@ -102,7 +102,7 @@ export class LevelStateStore implements StateStore {
       this.#database = await openLevel(this.#path, 'existing');
       if (sameMark(await readMark(this.#database, this.#path, undefined), this.#mark))
         return read.status === 'fulfilled';
-      throw new StorageError('damaged', this.#path, 'has another mark than a moment ago');
+      throw new StorageError('damaged', this.#path, 'its checkpoint changed while it was being read');
     });
   }
 
@@ -129,7 +129,7 @@ export class LevelStateStore implements StateStore {
     return this.#stop.guard(async () => {
       const snapshot = this.#database.snapshot();
       try {
-        // A flush may end at any moment: the mark is taken from the snapshot itself.
+        // A flush may end at any moment: the checkpoint is taken from the snapshot itself.
         const mark = await readMark(this.#database, this.#path, snapshot);
         return new LevelStateSnapshot(this.#database, this.#path, snapshot, mark, this.#stop);
       } catch (error) {
@@ -139,7 +139,7 @@ export class LevelStateStore implements StateStore {
     });
   }
 
-  /** Waits for a flush under way; open iterators and snapshots end. May be called twice, also after a failure. */
+  /** Waits for a flush in flight; open iterators and snapshots end. May be called twice, also after a failure. */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -155,7 +155,7 @@ export class LevelStateStore implements StateStore {
     return writeFlat(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
   }
 
-  /** All records: those of `held` from there, the others from LevelDB. */
+  /** Yields all records: the `held` ranges from memory, the rest from LevelDB. */
   async *#readAround(held: readonly HeldRange[]): FlatSource['batches'] {
     let { gte } = allKeys;
     for (const range of held) {
@@ -171,7 +171,7 @@ export class LevelStateStore implements StateStore {
   async #close(): Promise<void> {
     const flushing = this.#flushing;
     this.#stop.fail(new StorageError('refused', this.#path, 'closed'));
-    // Whoever called flush hears of its failure; here only its end matters.
+    // The caller of flush gets any error. Here we only wait for it to finish.
     await flushing?.catch(() => undefined);
     await closeLevel(this.#database, this.#path);
   }
@@ -208,7 +208,7 @@ class LevelStateSnapshot implements StateSnapshot {
 /**
  * A LevelDB directory being filled from a received snapshot. Batches are not synced one by one; `seal` closes LevelDB
  * and then syncs every file, since a synced batch is no barrier for the ones before it (an old log file is closed
- * without a sync). A directory without a mark is never opened as a state.
+ * without a sync). A directory without a checkpoint is never opened as a state.
  */
 export class LevelStagedState {
   readonly #path: string;
@@ -251,7 +251,7 @@ export class LevelStagedState {
   }
 }
 
-/** Writes changes and mark as one batch, synced where there is a mark. */
+/** Writes the changes and the checkpoint in one batch, which is synced if there is a checkpoint. */
 async function writeBatch(
   database: LevelDatabase,
   path: string,
@@ -291,12 +291,13 @@ async function readMark(
   try {
     sealed = await database.get(markKey, snapshot === undefined ? {} : { snapshot });
   } catch (error) {
-    throw levelError(path, 'read the mark', error);
+    throw levelError(path, 'read the checkpoint', error);
   }
-  // Every state has had a mark since it was sealed: without one, records were lost.
-  if (sealed === undefined) throw new StorageError('damaged', path, 'has lost its mark, and who knows what else');
+  // Every state has had a checkpoint since it was sealed: without one, records were lost.
+  if (sealed === undefined)
+    throw new StorageError('damaged', path, 'has lost its checkpoint, and possibly other records');
   const mark = decodeStateMark(openValue(markKey, sealed, path));
-  if (mark === undefined) throw new StorageError('damaged', path, 'its mark cannot be read by this version');
+  if (mark === undefined) throw new StorageError('damaged', path, 'its checkpoint cannot be read by this version');
   return mark;
 }
 
@@ -320,14 +321,14 @@ async function* readSealed(
   keys: KeyRange,
 ): AsyncGenerator<readonly [string, Buffer][], void, undefined> {
   assert(Number.isSafeInteger(batchMax) && batchMax >= 1, () => `batches of at most ${batchMax} pairs`);
-  // Measured: a pair takes a quarter less with its key as text, since LevelDB's binding makes a Buffer slowly.
+  // Measured: string keys are 25% faster per pair, since LevelDB's binding is slow to create Buffers.
   const range = { ...keys, keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
   const iterator = database.iterator<string, Buffer>(snapshot === undefined ? range : { ...range, snapshot });
   try {
     for (let next = nextPairs(iterator, path, batchMax); ; ) {
       const pairs = await next;
       if (pairs.length === 0) return;
-      // LevelDB reads on in its own thread while the caller works. A caller that stops early ignores the result.
+      // LevelDB reads ahead in its own thread while the caller works. A caller that stops early ignores the result.
       next = nextPairs(iterator, path, batchMax);
       next.catch(() => undefined);
       yield pairs;
@@ -345,6 +346,6 @@ async function nextPairs(
   try {
     return await iterator.nextv(batchMax);
   } catch (error) {
-    throw levelError(path, 'read on', error);
+    throw levelError(path, 'read the next records', error);
   }
 }

@@ -16,7 +16,7 @@ import {
 } from './state-pointer.ts';
 import type { StagedState, StateChange, StateDirectory, StateMark, StateStore } from './state-store.ts';
 
-/** The durable steps of a change of states, in order. */
+/** The durable steps of replacing the active state, in order. */
 export type StateStep = 'created' | 'sealed' | 'sealed-durable' | 'opened' | PointerStep | 'old-closed' | 'old-removed';
 
 export interface StateDirectoryOptions {
@@ -25,11 +25,11 @@ export interface StateDirectoryOptions {
   /** The directory below the root of `disk`. Default 'state'. */
   readonly folder?: string;
   /**
-   * What to do where the pointer or the active state is damaged. 'refuse' (default): throw. 'start-over': begin with an
-   * empty state at index 0, which the log or a snapshot from a peer fills; the damaged one is removed.
+   * How to handle a corrupt pointer or active state. 'refuse' (default) throws. 'start-over' replaces it with an empty
+   * state at index 0, to be filled from the log or a peer's snapshot.
    */
   readonly damaged?: 'refuse' | 'start-over';
-  /** Called after each step; what it throws stops the directory there, as a crash would. */
+  /** Called after each step. Throwing from it simulates a crash at that point. */
   readonly onStep?: (step: StateStep) => void;
 }
 
@@ -37,7 +37,7 @@ export interface StateDirectoryOptions {
  * Opens the state directories of one member, or makes the first, empty one. The directory lock of the member must be
  * held. Leftovers of interrupted installs are removed.
  *
- * @throws StorageError 'damaged' where pointer or active state are damaged or missing; nothing was changed then.
+ * @throws StorageError 'damaged' if the pointer or active state is corrupt or missing; nothing is changed.
  */
 export async function openStateDirectory(options: StateDirectoryOptions): Promise<StateDirectory> {
   const folder = options.folder ?? 'state';
@@ -64,7 +64,7 @@ class PointedStateDirectory implements StateDirectory {
   #active: { readonly number: number; readonly store: StateStore } | undefined;
   #installed: InstalledBase | undefined;
   #staged: StagedDirectory | undefined;
-  /** Not below the number of any directory there is or was since the open, so that no name is used twice. */
+  /** The highest directory number seen since opening, so that no name is reused. */
   #numberMax: number;
 
   constructor(options: StateDirectoryOptions, folder: string, found: Found) {
@@ -86,13 +86,13 @@ class PointedStateDirectory implements StateDirectory {
     return this.#installed;
   }
 
-  /** Once, before anything else: brings the disk into order and makes the first state where there is none. */
+  /** Call once, first. Cleans up the directory and creates the initial state if there is none. */
   async begin(found: Found): Promise<void> {
     await this.#stop.guard(async () => {
       const { disk } = this.#options;
-      // Without a state yet: from here on a missing pointer beside states means that it was lost, not that a start was
-      // interrupted. With one: what was read may only be in the page cache, so it is written again before the states
-      // that it does not name are removed.
+      // Without a state, writing the pointer first means that states without a pointer always indicate data loss, not
+      // an interrupted start. With a state, the pointer may exist only in the page cache, so rewrite it before removing
+      // the other states.
       const pointer = found.pointer ?? { active: undefined, installed: undefined };
       await writePointer(disk, this.#folder, pointer, this.#step);
       if (this.#active === undefined) await this.#makeEmpty();
@@ -170,16 +170,20 @@ class PointedStateDirectory implements StateDirectory {
     return this.#switchTo(staged, emptyStateMark, this.#installed);
   }
 
-  /** The pointer moves last: up to its rename the old state is the active one, with it the new one. */
+  /** The pointer is updated last. Its rename atomically activates the new state. */
   async #switchTo(staged: StagedDirectory, mark: StateMark, installed: InstalledBase | undefined): Promise<StateStore> {
     const { disk, engine } = this.#options;
     const { number } = staged;
     const store = await engine.open(this.#path(number));
     try {
       if (!sameMark(store.mark, mark)) {
-        throw new StorageError('damaged', this.#path(number), 'reads back with another mark than was written');
+        throw new StorageError(
+          'damaged',
+          this.#path(number),
+          'reads back with a different checkpoint than was written',
+        );
       }
-      // To open a LevelDB makes new files.
+      // Opening LevelDB creates new files.
       await store.syncDirectory();
       this.#step('opened');
       await writePointer(disk, this.#folder, { active: number, installed }, this.#step);
@@ -220,7 +224,7 @@ class PointedStateDirectory implements StateDirectory {
 interface StagedDirectoryOptions {
   readonly number: number;
   readonly state: UnsealedState;
-  /** Of the whole directory: a disk that failed here is not used there. */
+  /** Shared with the whole directory, so that a disk failure here stops that too. */
   readonly stop: FailStop;
   readonly sealDirectory: () => Promise<void>;
   readonly remove: () => Promise<void>;
@@ -257,14 +261,14 @@ class StagedDirectory implements StagedState {
     });
   }
 
-  /** As `seal`, for a state that no snapshot made. */
+  /** Like `seal`, for a state that does not come from a snapshot. */
   async sealAs(mark: StateMark): Promise<void> {
     assert(this.#sealed === undefined && !this.#discarded, 'a staged state sealed that is done with');
     await this.#options.state.seal(mark);
     await this.#options.sealDirectory();
   }
 
-  /** Nothing where it was discarded before. */
+  /** Idempotent. */
   async discard(): Promise<void> {
     if (this.#discarded) return;
     await this.#options.stop.guard(async () => {
@@ -282,7 +286,7 @@ class StagedDirectory implements StagedState {
 
 async function makeFolder(disk: Disk, folder: string): Promise<void> {
   await disk.makeDirectory(folder);
-  // Also where it exists: the start that made it may have ended before this line.
+  // Sync even if it existed: the run that created it may have crashed before this line.
   const slash = folder.lastIndexOf('/');
   await disk.syncDirectory(slash === -1 ? '' : folder.slice(0, slash));
 }
@@ -294,7 +298,7 @@ async function find(options: StateDirectoryOptions, folder: string): Promise<Fou
   const pointer = await orStartOver(options, async () => {
     const read = await readPointer(disk, folder);
     if (read === undefined && numbers.length > 0) {
-      throw new StorageError('damaged', `${folder}/${pointerName}`, 'is missing beside states that it should name');
+      throw new StorageError('damaged', `${folder}/${pointerName}`, 'is missing, although state directories exist');
     }
     return read;
   });
@@ -304,7 +308,7 @@ async function find(options: StateDirectoryOptions, folder: string): Promise<Fou
   return { pointer, active: store === undefined ? undefined : { number, store }, numbers };
 }
 
-/** undefined for what is damaged, where the caller asked to start over. */
+/** Turns a corruption error into undefined if the caller asked to start over. */
 async function orStartOver<T>(options: StateDirectoryOptions, work: () => Promise<T>): Promise<T | undefined> {
   try {
     return await work();

@@ -4,7 +4,7 @@ import { StorageError } from '../../../base/errors.ts';
 import { recordBytesMax } from '../../state-machine/keys.ts';
 
 /**
- * How one value lies in a state directory: a format number (1 byte), a CRC-32 (4 bytes, big endian) over the format
+ * The stored form of a value: a format number (1 byte), a CRC-32 (4 bytes, big endian) over the format
  * number, the key's bytes and the payload, then the payload. The key is in the checksum so that a value which the disk
  * returns under another key is noticed. LevelDB's own checksums are not verified when it reads.
  */
@@ -20,10 +20,10 @@ export const stateValueBytesMax = recordBytesMax;
 /** Keys that begin with this character belong to the store itself. */
 const reservedPrefix = '\u0000';
 
-/** The key under which a store keeps its mark; no caller's key can be equal to it. */
+/** The key under which a store keeps its checkpoint; no caller's key can be equal to it. */
 export const markKey: Buffer = Buffer.from(`${reservedPrefix}mark`);
 
-/** The least key that a caller can use. */
+/** The lowest key that a caller can use. */
 export const firstStateKey: Buffer = Buffer.from([1]);
 
 /**
@@ -37,7 +37,7 @@ export function encodeStateKey(key: string): Buffer {
     bytes.length <= stateKeyBytesMax,
     () => `state key of ${bytes.length} bytes, expected at most ${stateKeyBytesMax}: ${shown(key)}`,
   );
-  // Equal lengths mean ASCII; anything else has to survive the way there and back.
+  // Equal lengths mean ASCII. Anything else must round-trip.
   assert(
     bytes.length === key.length || bytes.toString() === key,
     () => `state key ${shown(key)} cannot be written as UTF-8`,
@@ -61,7 +61,7 @@ export function sealValue(key: Uint8Array, payload: Uint8Array): Buffer {
 /**
  * The payload of an envelope, as a view of `sealed`.
  *
- * @param key As it was sealed with, or as text. Bytes that are no UTF-8 have become others there, and do not match.
+ * @param key The key as bytes or text. Invalid UTF-8 changes when decoded to text, and then fails the checksum.
  * @param file Path of the directory that it was read from, for the error.
  * @throws StorageError 'damaged' naming the key.
  */
@@ -108,7 +108,7 @@ function hex(checksumValue: number): string {
   return checksumValue.toString(16).padStart(8, '0');
 }
 
-/** A key for a message: quoted, and cut where it is long. */
+/** Quotes a key for an error message, truncating a long one. */
 function shown(key: string): string {
   return key.length <= 200 ? JSON.stringify(key) : `${JSON.stringify(key.slice(0, 200))}...`;
 }

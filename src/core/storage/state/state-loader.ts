@@ -5,22 +5,22 @@ import type { StateMark, StateStore } from './state-store.ts';
 /** Pairs handed to the sink between two reads: with the slowest sink some 5 ms of work. */
 const loadBatchMax = 500;
 
-/** What a stored state is loaded into. Calls come in the order begin, add (in byte order of keys), finish. */
+/** The destination of a load. Calls come in the order begin, add (in byte order of keys), finish. */
 export interface StateSink {
   begin(mark: StateMark): void;
-  /** Key and value are the sink's to keep. */
+  /** The sink may retain the key and value. */
   add(key: string, value: Uint8Array): void;
   /** The hash of all that was added, computed anew. */
   finish(): { readonly stateHash: string };
 }
 
 /**
- * Loads the whole state into `sink` and checks the hash recomputed from its content against the stored mark. This is
- * the check that finds records which LevelDB lost without a word, so nothing may be served from a state before it.
+ * Loads the whole state into `sink` and verifies the recomputed hash against the checkpoint. This detects records that
+ * LevelDB has silently lost, so nothing may be served before it.
  *
  * @returns The number of pairs loaded.
- * @throws StorageError 'damaged' where a value or the hash does not match; what the sink holds must not be used then.
- *   What the sink refuses as a StorageError is thrown on.
+ * @throws StorageError 'damaged' if a value or the hash does not match; the sink's content must then be discarded. A
+ * StorageError from the sink is rethrown.
  */
 export async function loadState(
   store: Pick<StateStore, 'mark' | 'readAll'>,
@@ -48,20 +48,20 @@ export async function loadState(
 }
 
 /**
- * A record that is gone, or stands where another should, breaks what the sink relies on before any hash is compared:
- * that is damage of the disk, not a fault of the code.
+ * A missing or misplaced record can violate the sink's invariants before the hash is compared. This reports that as
+ * disk corruption instead of a bug.
  *
- * @param key Of the record; undefined: all are there.
+ * @param key The record's key, or undefined for the final step.
  */
 function load<T>(key: string | undefined, step: () => T): T {
   try {
     return step();
   } catch (error) {
-    // It says itself what is to be done: the state is whole, and not for this version.
+    // The state is intact but unsupported by this version, and the error already says what to do.
     if (error instanceof StorageError) throw error;
     const problem = error instanceof Error ? error.message : String(error);
     const what = key === undefined ? 'the end' : `key ${JSON.stringify(key)}`;
-    const text = `${what} does not go with the rest (${problem}): records were lost or changed`;
+    const text = `${what} is inconsistent with the rest (${problem}): records were lost or changed`;
     throw new StorageError('damaged', 'state', text, { cause: error });
   }
 }

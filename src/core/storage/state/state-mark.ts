@@ -3,7 +3,7 @@ import { emptyPrefixHash } from '../../../base/encoding/hash.ts';
 import type { StateMark } from './state-store.ts';
 import { isCount, isHex, parsedJson, recordOf } from '../strict-json.ts';
 
-/** Mark of a state to which nothing was applied: the hash is that of no pair at all, the sum of nothing. */
+/** The checkpoint of an empty state. Its hash is the empty sum. */
 export const emptyStateMark: StateMark = {
   index: 0,
   term: 0,
@@ -14,7 +14,7 @@ export const emptyStateMark: StateMark = {
 
 const fields = ['index', 'term', 'prefixHash', 'revision', 'stateHash'] as const;
 
-/** Throws InvariantError unless every field is in its range; called before a mark is written or sent. */
+/** Throws InvariantError unless every field is in its range; called before a checkpoint is written or sent. */
 export function assertStateMark(mark: StateMark): void {
   for (const name of ['index', 'term', 'revision'] as const) {
     assertSafeInteger(mark[name], `state mark: ${name}`);
@@ -24,7 +24,7 @@ export function assertStateMark(mark: StateMark): void {
   assert(isHex(mark.stateHash, 32), () => `state mark: state hash is ${JSON.stringify(mark.stateHash)}`);
 }
 
-/** A mark may only follow one of the same or an earlier index, term and revision. */
+/** Asserts that index, term and revision never decrease between checkpoints. */
 export function assertFollows(next: StateMark, previous: StateMark): void {
   assertStateMark(next);
   for (const name of ['index', 'term', 'revision'] as const) {
@@ -40,7 +40,7 @@ export function sameMark(one: StateMark, other: StateMark): boolean {
   return fields.every((name) => one[name] === other[name]);
 }
 
-/** The mark in a fixed order of fields. */
+/** Encodes the checkpoint with a fixed field order. */
 export function encodeStateMark(mark: StateMark): Buffer {
   return Buffer.from(JSON.stringify(Object.fromEntries(fields.map((name) => [name, mark[name]]))));
 }
@@ -50,7 +50,7 @@ export function decodeStateMark(bytes: Uint8Array): StateMark | undefined {
   return stateMarkOf(parsedJson(bytes));
 }
 
-/** `value`, parsed JSON, as a mark; undefined where a field is missing, unknown or out of range. */
+/** `value`, parsed JSON, as a checkpoint; undefined if a field is missing, unknown or out of range. */
 export function stateMarkOf(value: unknown): StateMark | undefined {
   const record = recordOf(value, fields);
   if (record === undefined) return undefined;

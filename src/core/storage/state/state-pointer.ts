@@ -11,20 +11,20 @@ export const pointerTemporaryName = 'CURRENT-STATE.new';
 
 const pointerFormat = 1;
 
-/** The log base that an installed snapshot demands. */
+/** The log base that an installed snapshot requires. */
 export interface InstalledBase {
   readonly base: LogBase;
   readonly membership: MembershipRecord;
 }
 
-/** What the pointer file says. */
+/** The content of the pointer file. */
 export interface StatePointer {
   /** Number of the active state; undefined while the very first one is being made. */
   readonly active: number | undefined;
   readonly installed: InstalledBase | undefined;
 }
 
-/** Called after each step of a change of pointers; for tests, which stop there. */
+/** The steps of a pointer update. Tests simulate a crash after each. */
 export type PointerStep = 'pointer-written' | 'pointer-renamed' | 'pointer-durable';
 
 /** Name of the directory of the state with this number. */

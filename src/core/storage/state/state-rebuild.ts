@@ -8,7 +8,7 @@ import type { FlatCopy, StateChange, StateMark } from './state-store.ts';
 
 const folder = 'state';
 
-/** What a start has found in the store. */
+/** The condition of the store at startup. */
 export interface StoredState {
   /** Undefined if it is unreadable. */
   readonly mark: StateMark | undefined;
@@ -16,11 +16,11 @@ export interface StoredState {
 }
 
 /**
- * Builds a new state from the flat file if the active state is corrupt, or older than the file: LevelDB silently drops
- * corrupt batches from its own log. The pointer moves only after the hash has matched, and the next
+ * Rebuilds the state from the startup cache if the active state is corrupt, or older than the cache: LevelDB silently
+ * drops corrupt batches from its own log. The pointer moves only after the hash has matched, and the next
  * `openStateDirectory` removes the old state.
  *
- * @returns False if there is no need, or no flat file. Rejects if the file cannot be used; the old state then stays.
+ * @returns False if there is no need, or no cache. Rejects if the cache cannot be used; the old state then stays.
  */
 export async function rebuildState(disk: Disk, engine: StateEngine, stored: StoredState): Promise<boolean> {
   if (engine.findCopy === undefined) return false;
@@ -28,7 +28,7 @@ export async function rebuildState(disk: Disk, engine: StateEngine, stored: Stor
   if (pointer?.active === undefined) return false;
   const copy = await engine.findCopy(`${folder}/${stateName(pointer.active)}`);
   if (copy === undefined) return false;
-  // Earlier versions wrote no mark beside the flat file.
+  // Earlier versions wrote no checkpoint with the cache.
   const mark = copy.mark ?? stored.mark;
   if (mark === undefined) throw new Error('its log position is unknown');
   if (!stored.isCorrupt && mark.index <= (stored.mark?.index ?? 0)) return false;

@@ -6,10 +6,10 @@ import type { StateChange } from './state-store.ts';
 export const sliceChangesMax = 500;
 export const sliceBytesMax = 512 * 1_024;
 
-/** Takes one change as it lies in a store; `sealed` undefined: delete. */
+/** Receives one change in its stored form. An undefined `sealed` is a deletion. */
 export type TakeChange = (key: Buffer, sealed: Buffer | undefined) => void;
 
-/** Hands each change, encoded, to `take`, and lets the event loop go on after each slice. */
+/** Encodes each change and passes it to `take`, yielding to the event loop after each slice. */
 export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock, take: TakeChange): Promise<void> {
   let sliceChanges = 0;
   let sliceBytes = 0;

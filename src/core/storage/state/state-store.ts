@@ -9,7 +9,7 @@ export interface StateChange {
   readonly value: Uint8Array | undefined;
 }
 
-/** What a flushed state is: exactly the state after applying this entry. */
+/** Identifies a flushed state: exactly the state after applying this entry. */
 export interface StateMark {
   readonly index: number;
   readonly term: number;
@@ -21,35 +21,35 @@ export interface StateMark {
 }
 
 /**
- * One directory of flushed state (LevelDB, or its twin in memory). Always rebuildable from log or peers. Every value is
+ * One directory of flushed state (LevelDB, or an in-memory fake). Always rebuildable from log or peers. Every value is
  * stored in an envelope with format number and checksum; a bad one is a StorageError of kind 'damaged' naming the key.
  */
 export interface StateStore {
-  /** Mark of the last flush; index 0 in a new store. */
+  /** Checkpoint of the last flush; index 0 in a new store. */
   readonly mark: StateMark;
   /** All key/value pairs in byte order of keys, in batches of at most `batchMax`; checks each envelope. */
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]>;
   /**
-   * One atomic synced batch: the changes and the new mark. Written in slices so that no turn is held for long. One at a
-   * time. After a rejection the store refuses everything.
+   * Writes the changes and the new checkpoint in one atomic, synced batch, built in slices so as not to block the event
+   * loop. One at a time. After a failure the store rejects every call.
    */
   flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void>;
   /** Makes the directory's own entries durable; needed before a log prefix is dropped. */
   syncDirectory(): Promise<void>;
-  /** A consistent iterator over exactly one flushed mark, also while flushes go on. Close it when done. */
+  /** A consistent view of one checkpoint, unaffected by later flushes. Close it when done. */
   openSnapshot(): Promise<StateSnapshot>;
   close(): Promise<void>;
-  /** The flat file of the last stop, if it is sealed for the state as it was opened. Only LevelDB has one. */
+  /** The startup cache from the last shutdown, if it matches the state as opened. Only LevelDB has one. */
   readonly flat?: FlatState | undefined;
-  /** Removes the flat file, sealed or not. Call it only after the store has been verified. Never rejects. */
+  /** Removes the startup cache, valid or not. Call it only after the store has been verified. Never rejects. */
   removeFlat?(): Promise<void>;
   /**
-   * Hands out all records in byte order of keys, while another thread reads them. Nothing else may use the store
-   * meanwhile. False: a thread does not pay, or it failed, or `add` threw.
+   * Passes all records to `add` in byte order of keys, while another thread reads them. Nothing else may use the store
+   * meanwhile. Returns false if a thread is not worthwhile, or it failed, or `add` threw.
    */
   readInThread?(add: TakePacked): Promise<boolean>;
   /**
-   * Writes a flat file and closes the store. No flush may be running. After a rejection there is no file, and `close`
+   * Writes the startup cache and closes the store. No flush may be running. A failure leaves no file, and `close`
    * must still be called.
    *
    * @param held Records as of `mark` that need not be read from the store, in order of their prefixes.
@@ -58,18 +58,18 @@ export interface StateStore {
   closeWithFlat?(held: readonly HeldRange[], isLate: () => boolean): Promise<void>;
 }
 
-/** Takes a record whose value stands directly behind its key. The bytes are valid only during the call. */
+/** Receives a record whose value directly follows its key. The bytes are valid only during the call. */
 export type TakePacked = (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void;
 
 /** All records of a state in one file: see flat-file.ts. */
 export interface FlatState {
-  /** Of all records, as `BlockPacker` computes it. */
+  /** Checksum of all records, as `BlockPacker` computes it. */
   readonly checksum: number;
-  /** In byte order of keys. Rejects if the file is damaged. */
+  /** In byte order of keys. Rejects if the file is corrupt. */
   read(add: TakePacked): Promise<void>;
 }
 
-/** A flat file as the source of a repair. Its state hash must still be verified. */
+/** A startup cache as the source of a repair. Its state hash must still be verified. */
 export interface FlatCopy {
   /** Undefined if it is missing or corrupt. */
   readonly mark: StateMark | undefined;
@@ -87,7 +87,7 @@ export interface StateSnapshot {
 /** Builds a new state directory beside the active one from a received snapshot. */
 export interface StagedState {
   add(changes: readonly StateChange[]): Promise<void>;
-  /** Writes the mark, closes and syncs every file and the directory: ready to be made active. */
+  /** Writes the checkpoint, closes and syncs every file and the directory: ready to be made active. */
   seal(mark: StateMark, membership: MembershipRecord): Promise<void>;
   discard(): Promise<void>;
 }
@@ -102,11 +102,11 @@ export interface StateDirectory {
   /** Renames the pointer to a sealed staged state, syncs the directory, opens it, removes the old one. */
   activate(staged: StagedState): Promise<StateStore>;
   /**
-   * Opens the active state again, whose store refuses everything after a flush that found no room. May be called again
-   * if there is still none.
+   * Reopens the active state, whose store rejects every call after a flush hit a full disk. May be retried if the disk
+   * is still full.
    */
   reopen(): Promise<StateStore>;
-  /** Makes an empty state at index 0 the active one and removes the old one: what to do when it is damaged. */
+  /** Replaces the active state with an empty one at index 0. Used to recover from corruption. */
   startOver(): Promise<StateStore>;
   close(): Promise<void>;
 }
