@@ -11,7 +11,7 @@ export interface RaftConfig {
   readonly random: Random;
   /** Default 2. */
   readonly heartbeatTicks: number;
-  /** A follower campaigns after [min, max) ticks of silence, drawn anew each time. Defaults 10 and 20. */
+  /** The election timeout is randomized in [min, max) ticks each time. Defaults 10 and 20. */
   readonly electionTicksMin: number;
   readonly electionTicksMax: number;
   /** Window per peer: unacknowledged append messages and their bytes. Defaults 64 and 8 MiB. */
@@ -20,33 +20,33 @@ export interface RaftConfig {
   /** Entry bytes of one append message; a single larger entry still goes alone. Default 1 MiB. */
   readonly appendBytesMax: number;
   /**
-   * A follower that has no entries yet is sent the log while at most so many are applied, and a snapshot where there
-   * are more: that takes no longer, and is mostly far smaller. Default 5,000.
+   * A follower with an empty log gets a snapshot instead of the log if more than this many entries are applied. The
+   * snapshot is no slower, and usually far smaller. Default 5,000.
    */
   readonly newFollowerEntriesMax: number;
-  /** Bytes proposed and not yet committed; more are refused as 'uncommitted-full'. Default 64 MiB. */
+  /** Limit on uncommitted bytes; further proposals are rejected as 'uncommitted-full'. Default 64 MiB. */
   readonly uncommittedBytesMax: number;
   /** Entry bytes handed out in one `Ready.committed`; a single larger entry still goes alone. Default 4 MiB. */
   readonly applyBytesMax: number;
-  /** Read rounds of a leader under way at once; further reads wait for the next. Default 4. */
+  /** Limit on a leader's read rounds in flight; further reads wait for the next round. Default 4. */
   readonly readRoundsMax: number;
-  /** Reads waiting on one member; more are voided at once. Default 65,536. */
+  /** Limit on pending reads per member; further reads are aborted immediately. Default 65,536. */
   readonly pendingReadsMax: number;
-  /** Feature levels of this build; a log with a higher one is refused. */
+  /** Feature levels of this build; a log with a higher one is rejected. */
   readonly levels: LevelRange;
 }
 
-/** What a member found on its disk. */
+/** The state loaded from disk at startup. */
 export interface RaftInitial {
   readonly hardState: HardState;
   readonly base: LogBase;
-  /** As of the base. Of no voters on a member that is about to join a cluster and has heard nothing of it yet. */
+  /** The membership at the log base. It has no voters on a joining member that has not heard from its cluster yet. */
   readonly membership: Membership;
   /** Contiguous from base.index + 1, already durable. */
   readonly entries: readonly Entry[];
   /** Greatest commit index known to be on disk, base.index <= commit <= last index. */
   readonly commit: number;
-  /** Applied by the state as loaded, base.index <= applied <= commit. */
+  /** The applied index of the loaded state; base.index <= applied <= commit. */
   readonly applied: number;
   /** False: the end of the log may be lost, so this member neither votes nor leads until `endRepair`. Default true. */
   readonly mayVote?: boolean;

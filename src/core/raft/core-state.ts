@@ -27,30 +27,27 @@ import type {
 } from './types.ts';
 import { Votes } from './votes.ts';
 
-/** A message as the roles write it; sender and boots are added when it is sent. */
+/** An outgoing message without the sender and boot numbers, which `send` adds. */
 export type Draft = Message extends infer M
   ? M extends Message
     ? Omit<M, 'from' | 'fromBoot' | 'toBoot'>
     : never
   : never;
 
-/** Leadership on its way to another member. */
+/** A leadership transfer in progress. */
 export interface Transfer {
   readonly to: MemberId;
   readonly sinceTick: number;
 }
 
-/**
- * Everything that one core knows. The rules live in the files of the roles, which work on this; outside src/core/raft nobody
- * sees it.
- */
+/** The mutable state of a Raft core, private to src/core/raft. The rules that change it are in the per-role files. */
 export class CoreState {
   readonly config: RaftConfig;
   readonly log: RaftLog;
   readonly memberships: MembershipLog;
-  /** Of the membership in force. */
+  /** The quorum of the effective membership. */
   quorum: JointQuorum;
-  /** All members of the membership in force but this one, learners among them, in a fixed order. */
+  /** All other members of the effective membership, including learners, in a fixed order. */
   peers: readonly MemberId[];
   readonly durability: Durability;
   readonly boots = new PeerBoots();
@@ -69,53 +66,53 @@ export class CoreState {
   /** May campaign and lead. */
   eligible = true;
   /**
-   * Nobody leads, and another voter cannot win since its log ends before this one. An ineligible member then leads,
-   * until others have the entries.
+   * There is no leader, and another voter cannot win because its log is behind this one. An ineligible member then
+   * leads until the others have the entries.
    */
   isNeeded = false;
-  /** The log holds all that this member has acknowledged. Without that its vote could elect a leader who lacks it. */
+  /** The log has every entry this member acknowledged. Otherwise its vote could elect a leader that lacks one. */
   mayVote: boolean;
 
   /** Ticks since the start. */
   ticks = 0;
   /** When a pre-vote was last given to another voter. */
   preVoteGivenTicks = Number.NEGATIVE_INFINITY;
-  /** How often this member has let another try first, in this term or since its leader was suspected. */
+  /** How often this member has yielded to another candidate, in this term or since it suspected the leader. */
   yields = 0;
   /** Ticks since the leader was last heard, a vote was given, or the last campaign began. */
   electionElapsedTicks = 0;
   electionTimeoutTicks = 0;
   heartbeatElapsedTicks = 0;
 
-  /** Leader only, otherwise empty: what is known of each peer. */
+  /** Replication progress per peer; empty unless this member is the leader. */
   readonly progress = new Map<MemberId, Progress>();
 
   /**
-   * Follower: the log in memory is equal to that of the leader of this term up to here; 0 before its first append. What
-   * it says about commit counts up to here, and what is durable up to here is acknowledged to it.
+   * Follower: the in-memory log matches the current leader's up to this index; 0 before the first append. It caps both
+   * the commit index accepted from the leader and the durable index acknowledged to it.
    */
   verifiedIndex = 0;
   /** Follower: the greatest index acknowledged to the leader of this term. */
   acknowledgedIndex = 0;
 
-  /** The leader of this term was suspected, which may happen once a term: it is not tried again when it was wrong. */
+  /** The last term whose leader was suspected. Allowed once per term, so a false suspicion is not repeated. */
   suspectedTerm = 0;
-  /** The suspicion stands: nothing was heard of the leader since. */
+  /** The leader is suspected and has not been heard from since. */
   suspects = false;
-  /** A pre-vote for the next term that was refused, since the leader seemed to live. */
+  /** A pre-vote request for the next term that was rejected because the leader seemed alive. */
   refusedPreVote: { readonly request: VoteRequest; readonly sinceTick: number } | undefined = undefined;
-  /** How often it may still give up a candidacy for a new one. */
+  /** How many more times this member may abandon a candidacy and start a new one. */
   candidaciesLeft = 0;
 
-  /** Leadership is being handed over; after this leader has stepped down, until it is known who leads. */
+  /** The leadership transfer in progress. Stays set after stepping down, until the new leader is known. */
   transfer: Transfer | undefined = undefined;
   transfersEnded: TransferEnd[] = [];
-  /** Leader: when a member let the time pass in which it was to take over, in this term. */
+  /** Leader: the tick at which a transfer to each member last timed out, in this term. */
   readonly missedTransfers = new Map<MemberId, number>();
-  /** Who is to lead was told to campaign, and nothing has happened since by which it should be told again. */
+  /** TimeoutNow was sent to the transfer target and does not need to be resent. */
   successorTold = false;
 
-  /** As handed to the host. */
+  /** The memberships last reported to the host. */
   handedMembership: Membership | undefined = undefined;
   handedCommittedMembership: Membership | undefined = undefined;
 
@@ -153,12 +150,12 @@ export class CoreState {
     return this.#vote;
   }
 
-  /** An entry of the own term is committed, so everything committed before it is known to be (paper, section 8). */
+  /** Whether this leader has committed an entry of its term, so its commit index is current (paper, section 8). */
   get ownTermCommitted(): boolean {
     return this.role === 'leader' && this.log.prefixAt(this.log.commit)?.term === this.#term;
   }
 
-  /** Sets term and vote. What is sent from now on waits until they are durable. */
+  /** Sets term and vote. Later messages are held back until both are durable. */
   changeHardState(term: number, vote: MemberId): void {
     assert(
       term > this.#term || (term === this.#term && this.#vote === ''),
@@ -179,7 +176,7 @@ export class CoreState {
     this.durability.hardStateChanged();
   }
 
-  /** Starts the count to the next election anew, with another length so that split votes are rare (section 5.2). */
+  /** Resets the election timer to a new random timeout, so that split votes are rare (section 5.2). */
   drawElectionTimeout(): void {
     const { electionTicksMin, electionTicksMax, random } = this.config;
     this.electionElapsedTicks = 0;
@@ -187,7 +184,7 @@ export class CoreState {
       electionTicksMin + random.below('election-timeout', electionTicksMax - electionTicksMin);
   }
 
-  /** Queues a message. It leaves once the hard state is durable, which it is but for the start of a term. */
+  /** Queues a message. It is held until the hard state is durable, which only delays it at the start of a term. */
   send(draft: Draft): void {
     const { durableHardVersion, hardVersion } = this.durability;
     const message = { from: this.id, fromBoot: this.config.boot, toBoot: this.boots.of(draft.to), ...draft };
@@ -208,16 +205,16 @@ export class CoreState {
   }
 
   /**
-   * May campaign: a voter; and one that has lost its vote by an entry which it does not know to be committed (thesis,
-   * section 4.2.2). The others may need its vote and not get it, since their logs end before that entry: then nobody
-   * could be elected but this member, by the votes of those that remain and without its own.
+   * A voter may campaign, and so may a former voter whose removal or demotion is not known to be committed (thesis,
+   * section 4.2.2). The others may need its vote but be denied it because their logs lack that entry. Then only this
+   * member can be elected, by the remaining voters and without counting its own vote.
    */
   get mayCampaign(): boolean {
     if (!this.mayVote || !(this.eligible || this.isNeeded)) return false;
     return this.quorum.has(this.id) || this.losesVote;
   }
 
-  /** Has no vote under the membership in force, had one under that before, and the change is not known committed. */
+  /** Whether the latest membership change takes away this member's vote and is not known to be committed. */
   get losesVote(): boolean {
     const { memberships } = this;
     if (this.quorum.has(this.id) || memberships.index <= this.log.commit) return false;
@@ -225,8 +222,8 @@ export class CoreState {
   }
 
   /**
-   * Nobody else could lead or be disturbed, so there is nothing to wait for. A candidate does wait: its own vote is on
-   * the way to the disk, and each new term would need another one.
+   * Whether this is the sole voter and can campaign without waiting. A candidate does wait: its vote is still being
+   * persisted, and each new term would need another write.
    */
   get isAlone(): boolean {
     const { voters } = this.quorum;
@@ -239,7 +236,7 @@ export class CoreState {
     return progress;
   }
 
-  /** The peer has started anew. A learner has to show its pace again. */
+  /** Resets the progress of a restarted peer. A learner must catch up again. */
   restartProgress(peer: MemberId): void {
     const progress = this.progress.get(peer);
     if (progress === undefined) return;
@@ -247,7 +244,7 @@ export class CoreState {
     if (progress.catchUp !== undefined) progress.catchUp = new CatchUp(this.log.lastIndex, this.ticks);
   }
 
-  /** Replaces the log from the first of `entries` on, and with it what it says of the membership. */
+  /** Replaces the log from the first of `entries` on, and updates the membership accordingly. */
   replaceEntries(entries: readonly Entry[]): void {
     const before = this.memberships.inForce;
     this.memberships.cutTo((entries[0]?.index ?? this.log.lastIndex + 1) - 1);
@@ -265,7 +262,7 @@ export class CoreState {
     this.adoptMembership();
   }
 
-  /** The membership in force has changed: who counts, and whom a leader feeds. */
+  /** Updates the quorum, the peers and a leader's progress after the effective membership has changed. */
   adoptMembership(): void {
     const { inForce } = this.memberships;
     this.quorum = quorumOf(inForce);

@@ -1,10 +1,15 @@
 /**
- * Why a message was not taken. `malformed`: a field cannot be true. `unknown-member`: an answer of no member, or of
- * whom it cannot come.
- * `not-addressed`: for another member. `old-boot`: from an earlier life of the sender. `other-boot`: to an earlier
- * life of this member. `stale-term`: an answer or request of a term that is over. `leader-alive`: a vote request
- * while a leader is heard. `unexpected`: this role has no use for it. `two-leaders`: a second leader of one term,
- * which must not exist. `outbox-full`: an own message, while the disk keeps too many others back.
+ * Why a message was dropped.
+ * - `malformed`: a field is invalid.
+ * - `unknown-member`: from a non-member, or from a sender that cannot have sent it.
+ * - `not-addressed`: for another member.
+ * - `old-boot`: from an earlier boot of the sender.
+ * - `other-boot`: for an earlier boot of this member.
+ * - `stale-term`: from an earlier term.
+ * - `leader-alive`: a vote request while the leader is alive.
+ * - `unexpected`: not handled in this role.
+ * - `two-leaders`: from a second leader of the same term, which must never happen.
+ * - `outbox-full`: an outgoing message while too many others wait for the disk.
  */
 export type DropReason = (typeof dropReasons)[number];
 

@@ -4,19 +4,19 @@ interface Step {
   readonly sequence: number;
   readonly hardVersion: number;
   readonly snapshot: boolean;
-  /** The log as it stands in memory is durable up to here once this step is. Lowered when the log is cut below it. */
+  /** The in-memory log is durable up to this index once the step is. Lowered when the log is truncated below it. */
   claim: number;
 }
 
 /**
- * Which part of term, vote and log is on disk, while several writes are under way. Writes are done in the order of
- * their sequence, and a report covers all up to it.
+ * Tracks how much of the term, vote and log is durable while several writes are in flight. Writes complete in sequence
+ * order, and a report covers all earlier ones.
  *
- * The danger is a report that comes late: entries 5 to 9 are being written, 5 is replaced, and then the first write is
- * reported. Index, term and even content may look the same again after a second replacement (A-B-A). So a report never
- * carries indexes of its own: each step remembers a claim, and a cut of the log lowers every claim that is still out.
+ * Late reports are the danger: entries 5 to 9 are being written, 5 is replaced, and then the first write is reported.
+ * After a second replacement, index, term and even content may look the same again (ABA). So reports carry no indexes:
+ * each step records a claim, and truncating the log lowers every outstanding claim.
  *
- * Invariant: claims never fall along the steps; durableIndex <= the first claim; the last claim <= handedIndex.
+ * Invariant: claims never decrease; durableIndex <= the first claim; the last claim <= handedIndex.
  */
 export class Durability {
   #steps: Step[] = [];
@@ -33,7 +33,7 @@ export class Durability {
     this.#handedIndex = lastIndex;
   }
 
-  /** The log in memory is durable up to here: below its base while the snapshot that it restarted at is written. */
+  /** The in-memory log is durable up to this index. It is below the log base while a snapshot is being persisted. */
   get durableIndex(): number {
     return this.#durableIndex;
   }
@@ -43,7 +43,7 @@ export class Durability {
     return this.#handedIndex;
   }
 
-  /** Number of the present (term, vote); raised at each change. */
+  /** Version of the current (term, vote); incremented at each change. */
   get hardVersion(): number {
     return this.#hardVersion;
   }
@@ -64,7 +64,7 @@ export class Durability {
     this.#hardVersion += 1;
   }
 
-  /** A step goes to the host, with everything that it did not have yet up to `lastIndex`. Returns its sequence. */
+  /** Records a persist step that covers everything up to `lastIndex`. Returns its sequence number. */
   handOut(lastIndex: number, snapshot: boolean): number {
     assert(lastIndex >= this.#handedIndex, () => `handed out ${lastIndex} after ${this.#handedIndex}`);
     this.#sequence += 1;
@@ -91,14 +91,14 @@ export class Durability {
     if (done > 0) this.#steps = this.#steps.slice(done);
   }
 
-  /** The log was cut: what lies above `index` is replaced by entries that are not durable, whatever is on disk now. */
+  /** The log was truncated after `index`. The replacement entries are not durable, whatever is on disk now. */
   cutTo(index: number): void {
     this.#durableIndex = Math.min(this.#durableIndex, index);
     this.#handedIndex = Math.min(this.#handedIndex, index);
     for (const step of this.#steps) step.claim = Math.min(step.claim, index);
   }
 
-  /** The log restarts at a snapshot of `index`; of what is on disk only the part up to `commit` is sure to agree. */
+  /** The log restarts at a snapshot at `index`. The log on disk is only known to match up to `commit`. */
   restartAt(index: number, commit: number): void {
     this.cutTo(commit);
     this.#handedIndex = index;

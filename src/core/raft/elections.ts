@@ -4,7 +4,7 @@ import type { MemberId, VoteReply, VoteRequest } from './types.ts';
 
 type VoteRequestDraft = Omit<VoteRequest, 'from' | 'fromBoot' | 'toBoot'>;
 
-/** Candidacies that one suspicion gives up before their time; after that the election timeouts hold again. */
+/** How many candidacies one suspicion may abandon early. After that, the normal election timeouts apply. */
 export const candidaciesGivenUpMax = 3;
 
 /**
@@ -13,7 +13,7 @@ export const candidaciesGivenUpMax = 3;
  */
 export const yieldsMax = 3;
 
-/** After granting a pre-vote, a member yields for so many ticks before a suspicion makes it campaign itself. */
+/** After granting a pre-vote, a member waits this many ticks before a suspicion makes it campaign itself. */
 export const yieldTicks = 2;
 
 /** Begins with a pre-vote: only a member that could win raises the term (thesis, section 9.6). */
@@ -24,7 +24,7 @@ export function campaign(core: CoreState): void {
   sendVoteRequests(core, true);
 }
 
-/** The leader hands over to this member: it campaigns without a pre-vote (thesis, section 3.10). */
+/** Campaigns without a pre-vote, for a leadership transfer (thesis, section 3.10). */
 export function campaignAtOnce(core: CoreState): void {
   if (!core.mayCampaign) return;
   becomeCandidate(core);
@@ -32,15 +32,15 @@ export function campaignAtOnce(core: CoreState): void {
 }
 
 /**
- * The host has evidence that the leader is gone: forgets it, so that this member grants pre-votes, and asks for them
- * itself where `campaigns`. Once a term; returns false where nothing was done.
+ * Forgets the leader because the host has evidence that it is gone. This member then grants pre-votes, and requests
+ * them if `campaigns` is set. Works once per term; returns false if nothing changed.
  */
 export function suspectLeader(core: CoreState, campaigns: boolean): boolean {
   if (core.role !== 'follower' || core.leader === '' || core.suspectedTerm >= core.term) return false;
   core.suspectedTerm = core.term;
   core.suspects = true;
   core.candidaciesLeft = candidaciesGivenUpMax;
-  // What was given in the election of this leader, or before it, does not hold up the next one.
+  // Pre-votes granted in earlier elections must not delay the next one.
   core.preVoteGivenTicks = Number.NEGATIVE_INFINITY;
   core.yields = 0;
   loseLeader(core);
@@ -49,7 +49,7 @@ export function suspectLeader(core: CoreState, campaigns: boolean): boolean {
   return true;
 }
 
-/** Of the members that see the leader die the first one asks before the others know, and need not ask again. */
+/** Grants a recently rejected pre-vote, so the first member to notice a dead leader need not ask again. */
 function givePreVoteLate(core: CoreState): void {
   const refused = core.refusedPreVote;
   core.refusedPreVote = undefined;
@@ -58,17 +58,16 @@ function givePreVoteLate(core: CoreState): void {
 }
 
 /**
- * Asks for pre-votes again, since others may have come to suspect the leader meanwhile; also as a candidate, whose
- * votes may have been split with another that has seen the same leader die.
+ * Requests pre-votes again, since others may suspect the leader by now. A candidate does so too, because the vote may
+ * be split with another member that noticed the same failure.
  */
 export function retrySuspicion(core: CoreState): boolean {
   if (!core.suspects || core.role === 'leader' || core.leader !== '' || !core.mayCampaign) return false;
   if (core.role === 'follower' && core.ticks - core.preVoteGivenTicks < yieldTicks) return true;
   if (core.role === 'candidate') {
-    // Nobody has voted for another: the votes are only late, where disks or machines are slow, and giving them up would
-    // elect nobody.
+    // No vote was rejected, so the votes are only late (slow disks or machines). Starting over would elect nobody.
     if (!core.votes.anyRefused) return true;
-    // Those of more than one other may still come, and giving them up each time would elect nobody ever.
+    // With more than one other voter, votes may still arrive. Always starting over would never elect anybody.
     if (core.candidaciesLeft === 0) {
       core.suspects = false;
       return false;
@@ -79,7 +78,7 @@ export function retrySuspicion(core: CoreState): boolean {
   return true;
 }
 
-/** Candidate: the own vote counts once it is durable, like any other. */
+/** Candidate: counts its own vote once it is durable, like any other vote. */
 export function countOwnVote(core: CoreState): void {
   const { durableHardVersion, hardVersion } = core.durability;
   if (core.role !== 'candidate' || durableHardVersion < hardVersion) return;
@@ -88,8 +87,8 @@ export function countOwnVote(core: CoreState): void {
 }
 
 /**
- * Answers a request of a term not below the own one, which was raised to it before if the vote is a real one
- * (sections 5.2 and 5.4.1).
+ * Responds to a vote request whose term is at least the current one. For a real vote, the caller has already adopted
+ * that term (sections 5.2 and 5.4.1).
  */
 export function answerVoteRequest(core: CoreState, request: VoteRequest): void {
   const free = core.vote === '' && core.leader === '';
@@ -103,7 +102,7 @@ export function answerVoteRequest(core: CoreState, request: VoteRequest): void {
   }
   if (!request.preVote) {
     if (core.vote === '') core.changeHardState(core.term, request.from);
-    // Whoever gave its vote lets the candidate try for a whole timeout (section 5.2).
+    // Granting a vote resets the election timer (section 5.2).
     core.electionElapsedTicks = 0;
   } else if (core.quorum.voters.includes(request.from)) yieldTo(core, request);
   const { preVote, term } = request;
@@ -111,9 +110,9 @@ export function answerVoteRequest(core: CoreState, request: VoteRequest): void {
 }
 
 /**
- * Two that see a leader vanish at the same moment would give each other their pre-votes, and then split the votes. So
- * one of them gives way: that with the shorter log, else that with the greater id. It still gives the other what it
- * asks for, and refuses nobody, so that a member which cannot win holds up none that can.
+ * Two members that lose the leader at the same moment would grant each other's pre-votes and then split the vote. So
+ * the one with the shorter log, or else the greater id, yields. Yielding never rejects a request, so a member that
+ * cannot win does not block one that can.
  */
 function yieldTo(core: CoreState, { from, lastIndex, lastTerm }: VoteRequest): void {
   if (core.yields >= yieldsMax) return;
@@ -124,13 +123,13 @@ function yieldTo(core: CoreState, { from, lastIndex, lastTerm }: VoteRequest): v
   if (core.role === 'pre-candidate') becomeFollower(core, core.term, '');
 }
 
-/** A refusal carries the own term, from which a candidate that is behind learns that it is. */
+/** A rejection carries this member's term, so a stale candidate learns that it is behind. */
 export function refuseVote(core: CoreState, request: VoteRequest): void {
   const { preVote } = request;
   core.send({ kind: 'vote-reply', to: request.from, term: core.term, preVote, granted: false });
 }
 
-/** Pre-candidate or candidate: counts an answer to its own request. */
+/** Pre-candidate or candidate: counts a vote response. */
 export function takeVoteReply(core: CoreState, reply: VoteReply): void {
   const preVote = core.role === 'pre-candidate';
   const asked = preVote && reply.granted ? core.term + 1 : core.term;
@@ -138,13 +137,13 @@ export function takeVoteReply(core: CoreState, reply: VoteReply): void {
     core.drop('unexpected');
     return;
   }
-  // A pre-vote promises nothing, and may be given after it was refused.
+  // A pre-vote promises nothing, so it may be granted after it was rejected.
   if (preVote && reply.granted) core.votes.forget(reply.from);
   core.votes.record(reply.from, reply.granted);
   countVotes(core);
 }
 
-/** A live leader was heard within the shortest timeout, so whoever wants to replace it must have lost touch. */
+/** Whether a leader was heard within the minimum election timeout. If so, a challenger must have lost contact. */
 export function leaderIsAlive(core: CoreState): boolean {
   if (core.role === 'leader') return true;
   return core.leader !== '' && core.electionElapsedTicks < core.config.electionTicksMin;
@@ -154,19 +153,19 @@ export function leaderIsAlive(core: CoreState): boolean {
 function countVotes(core: CoreState): boolean {
   const result = core.quorum.result((voter) => core.votes.of(voter));
   if (result === 'pending') return false;
-  // Others may see the leader die in a moment, and give the pre-votes then that they have refused.
+  // The others may notice the dead leader in a moment, and then grant the pre-votes that they rejected.
   if (result === 'lost' && core.role === 'pre-candidate' && core.suspects) return false;
   if (result === 'lost') becomeFollower(core, core.term, '');
   else if (core.role === 'candidate') becomeLeader(core);
   else {
     becomeCandidate(core);
-    // They wait in the outbox until term and vote are durable, and the own vote is counted then.
+    // The requests wait in the outbox until term and vote are durable. This member's vote is counted then.
     sendVoteRequests(core, false);
   }
   return true;
 }
 
-/** A voter has come that owes this candidate an answer: the request was lost, or asked of an earlier start. */
+/** Resends a vote request to a reconnected voter: the first was lost, or addressed to an earlier boot. */
 export function askForVoteAgain(core: CoreState, voter: MemberId): void {
   if (core.role !== 'pre-candidate' && core.role !== 'candidate') return;
   if (!core.quorum.has(voter) || core.votes.of(voter) !== undefined) return;

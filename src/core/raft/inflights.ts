@@ -6,9 +6,9 @@ interface Inflight {
 }
 
 /**
- * The append messages that were sent to one peer and not yet acknowledged, oldest first: the window of pipelined
- * replication. It is full at `messagesMax` messages or `bytesMax` bytes, whichever comes first; the message that
- * crosses the byte bound is still taken, so that an entry larger than the window can be sent at all.
+ * The window of pipelined replication: unacknowledged append messages to one peer, oldest first. It is full at
+ * `messagesMax` messages or `bytesMax` bytes. The message that crosses the byte limit is still accepted, so that an
+ * entry larger than the window can be sent.
  */
 export class Inflights {
   readonly #messagesMax: number;

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
 
-/** What must never go back within the life of a process. */
+/** Values that must never regress during the life of a process. */
 export interface Watermarks {
   readonly term: number;
   readonly vote: string;
@@ -16,9 +16,9 @@ export function watermarksOf(core: CoreState): Watermarks {
 }
 
 /**
- * Asserts what must hold between any two calls: term, vote, commit, applied and base only go forward (I6), the indexes
- * are in order (I7), who leads has a vote until its removal is committed, progress exists for a leader alone, and
- * bounds are kept. Returns the new watermarks.
+ * Asserts the invariants that hold between calls: term, vote, commit, applied and base are monotonic (I6), the indexes
+ * are ordered (I7), a leader is a voter unless its removal is uncommitted, only a leader tracks progress, and limits
+ * hold. Returns the new watermarks.
  */
 export function checkInvariants(core: CoreState, before: Watermarks): Watermarks {
   const now = watermarksOf(core);
@@ -44,7 +44,7 @@ export function checkInvariants(core: CoreState, before: Watermarks): Watermarks
     core.role !== 'leader' || core.quorum.has(core.id) || core.memberships.index > log.commit,
     () => `${core.id} leads without a vote since ${core.memberships.index}`,
   );
-  assert(core.progress.size === (core.role === 'leader' ? core.peers.length : 0), 'progress of a leader alone');
+  assert(core.progress.size === (core.role === 'leader' ? core.peers.length : 0), 'only a leader tracks progress');
   for (const progress of core.progress.values()) progress.check(log.lastIndex);
   return now;
 }

@@ -4,12 +4,11 @@ import type { VoteResult } from './quorum.ts';
 import type { MemberId } from './types.ts';
 
 /**
- * The majorities that decide under one membership: one of the voters, and while it is joint one of the outgoing voters
- * as well, so that neither half can decide anything without the other (paper, section 6). Without voters nothing can
- * be decided: a member that has not heard of its cluster yet.
+ * The quorum of a membership: a majority of the voters and, while it is joint, also a majority of the outgoing voters
+ * (paper, section 6). A member that has not heard from its cluster yet has no voters and so no quorum.
  */
 export class JointQuorum {
-  /** Of both halves, each once, in code unit order. */
+  /** The union of both halves, in code unit order. */
   readonly voters: readonly MemberId[];
   readonly #incoming: Quorum | undefined;
   readonly #outgoing: Quorum | undefined;

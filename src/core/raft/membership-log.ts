@@ -11,17 +11,17 @@ import {
 import type { Entry } from './types.ts';
 
 interface Held {
-  /** Of the entry that says it; where it came with the base, some index not above that. */
+  /** The index of the membership entry; at most the base index if the membership came with the log base. */
   readonly index: number;
   readonly membership: Membership;
-  /** Who has ordered it, where the entry says so. */
+  /** Who requested the change, if the entry records it. */
   readonly cause: MembershipCause | undefined;
 }
 
 /**
- * Every membership that the kept log says, that of its base first. The last one is in force: from the moment at which
- * its entry is appended, committed or not, until one that follows is (thesis, section 4.1). What is cut off the log is
- * forgotten with it, and the one before is in force again.
+ * All memberships in the retained log, starting with the one at its base. The last is the effective one: it applies as
+ * soon as its entry is appended, committed or not (thesis, section 4.1). Truncating that entry makes the previous
+ * membership effective again.
  */
 export class MembershipLog {
   /** Never empty; indexes rise. */
@@ -30,7 +30,7 @@ export class MembershipLog {
   readonly #levelMax: number;
 
   /**
-   * @param base Membership at the index where the kept log begins; `entries` are those of the kept log.
+   * @param base Membership at the index where the retained log begins; `entries` are those of the retained log.
    * @param levelMax The highest feature level that this build supports.
    */
   constructor(baseIndex: number, base: Membership, entries: readonly Entry[], levelMax: number = supportedLevels.max) {
@@ -43,17 +43,17 @@ export class MembershipLog {
     return this.#last.membership;
   }
 
-  /** Index of the entry that says it; the base's or a lower one where it came with that. */
+  /** The index of the effective membership's entry; at most the base index if it came with the log base. */
   get index(): number {
     return this.#last.index;
   }
 
-  /** Who has ordered what is in force, where that is known. */
+  /** Who requested the effective membership, if known. */
   get cause(): MembershipCause | undefined {
     return this.#last.cause;
   }
 
-  /** As of an index of the kept log, its base included. */
+  /** The membership at an index of the retained log, including its base. */
   at(index: number): Membership {
     for (let at = this.#held.length - 1; at > 0; at--) {
       const held = this.#held[at];
@@ -84,12 +84,12 @@ export class MembershipLog {
     }
   }
 
-  /** The log was cut behind `index`. */
+  /** The log was truncated after `index`. */
   cutTo(index: number): void {
     while (this.#held.length > 1 && this.index > index) this.#held.pop();
   }
 
-  /** The log begins behind `index` now. */
+  /** The log was compacted up to `index`. */
   compactTo(index: number): void {
     const kept = this.#held.findLastIndex((held) => held.index <= index);
     if (kept > 0) this.#held = this.#held.slice(kept);

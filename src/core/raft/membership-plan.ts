@@ -14,8 +14,8 @@ import type { LearnerRecord, MemberRecord, Membership } from './membership.ts';
 import type { MemberId } from './types.ts';
 
 /**
- * One wish about the membership. `replace`: `by` takes the vote of `id`, which goes; `by` is a learner with this very
- * record, or new where that is forced. Repeating what holds already is no change and no fault.
+ * A requested membership change. `replace` removes voter `id` and promotes `by`, which must be a learner with exactly
+ * this record, or may be new if forced. A change that is already in effect is a no-op.
  */
 export type MembershipChange =
   | { readonly kind: 'add-learner'; readonly member: MemberRecord; readonly autoPromote: boolean }
@@ -26,10 +26,9 @@ export type MembershipChange =
   | { readonly kind: 'set-address'; readonly id: MemberId; readonly peerAddress: string };
 
 /**
- * Why a change cannot be made. `removed-before`: the id was used and is never used again. `directory-differs`: a member
- * of this id exists with another data directory. `address-differs`: the same, with another address (`set-address`
- * changes it). `is-voter`, `not-voter`, `not-learner`: the change asks for another standing. `joint`: another change is
- * under way.
+ * Why a change is rejected. `removed-before`: ids are never reused. `directory-differs`: the id belongs to a member
+ * with another data directory. `address-differs`: it has another address (use `set-address`). `is-voter`, `not-voter`,
+ * `not-learner`: the member has the wrong role. `joint`: another change is in progress.
  */
 export type PlanRefusal = (typeof planRefusals)[number];
 
@@ -53,13 +52,13 @@ export type MembershipPlan =
   | { readonly kind: 'refused'; readonly reason: PlanRefusal; readonly ids: readonly MemberId[] };
 
 export interface PlanOptions {
-  /** Takes a new member as a voter at once, by `replace`. */
+  /** Lets `replace` add a new member directly as a voter. */
   readonly force: boolean;
 }
 
 /**
- * What the membership becomes by `changes`, made in their order and taking effect together: a joint membership where
- * the set of voters changes, otherwise the plain new one. Pure; says nothing about who is reachable (keepsQuorum).
+ * Computes the membership after `changes`, applied in order and atomically. The result is joint if the set of voters
+ * changes. Pure; does not check reachability (see keepsQuorum).
  */
 export function planMembershipChange(
   current: Membership,
@@ -72,7 +71,7 @@ export function planMembershipChange(
     if (refusal !== undefined) return { kind: 'refused', ...refusal };
   }
   if (!draft.differs(current)) return { kind: 'unchanged' };
-  // What holds already needs no new entry, so that a repeat of the change under way is no fault either.
+  // Checked after the no-op case, so that repeating the change in progress is not an error.
   if (isJoint(current)) return { kind: 'refused', reason: 'joint', ids: [] };
   return draft.plan(current);
 }
@@ -82,7 +81,7 @@ interface Refusal {
   readonly ids: readonly MemberId[];
 }
 
-/** The membership as it will stand when all is done, while changes are made to it. */
+/** A mutable copy of the target membership, to which changes are applied. */
 class MembershipDraft {
   readonly #voters = new Map<MemberId, MemberRecord>();
   readonly #learners = new Map<MemberId, LearnerRecord>();
@@ -130,7 +129,7 @@ class MembershipDraft {
     if (goal.voters.length + goal.learners.length > membersMax) return refused('too-many-members');
     const newVoters = goal.voters.map(({ id }) => id).filter((id) => !holds(current.voters, id));
     const lost = current.voters.filter(({ id }) => !this.#voters.has(id));
-    // Majorities of one and the same set of voters always meet: no joint state is needed to get there.
+    // Majorities of the same voters always overlap, so no joint state is needed.
     if (newVoters.length === 0 && lost.length === 0) return { kind: 'changed', next: goal, newVoters };
     const leaving = lost.map(({ id }) => id);
     const outgoing = current.voters.map((record) => this.#voters.get(record.id) ?? this.#demoted(record));
@@ -188,7 +187,7 @@ class MembershipDraft {
   #demote(id: MemberId): Refusal | undefined {
     const learner = this.#learners.get(id);
     if (learner !== undefined) {
-      // Whoever wants it to stay a learner does not want it promoted by itself.
+      // Demoting a learner turns off its automatic promotion.
       this.#learners.set(id, { ...learner, autoPromote: false });
       return undefined;
     }
@@ -256,7 +255,7 @@ function recordDiffers(known: MemberRecord, wanted: MemberRecord): Refusal | und
   return known.peerAddress === wanted.peerAddress ? undefined : { reason: 'address-differs', ids: [known.id] };
 }
 
-/** With its fields in one order, wherever it comes from, so that equal ones have equal text. */
+/** Normalizes the field order, so that equal memberships serialize identically. */
 function ordered({ voters, learners, removedIds }: Membership): Membership {
   const plain = ({ id, directoryId, peerAddress }: MemberRecord): MemberRecord => ({ id, directoryId, peerAddress });
   return {

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { MemberId } from './types.ts';
 
-/** One member as the replicated membership knows it. */
+/** One member of the replicated membership. */
 export interface MemberRecord {
   readonly id: MemberId;
   /** Random id of the member's data directory, 32 lowercase hex digits. */
@@ -10,44 +10,44 @@ export interface MemberRecord {
   readonly peerAddress: string;
 }
 
-/** A member that is fed with the log and counts in no majority. */
+/** A member that receives the log but does not count toward a quorum. */
 export interface LearnerRecord extends MemberRecord {
-  /** The leader makes it a voter by itself once it has caught up. */
+  /** The leader promotes it automatically once it has caught up. */
   readonly autoPromote: boolean;
 }
 
 /**
- * Who belongs to the cluster, as one entry of the log says it (thesis, chapter 4; joint consensus of section 4.3). Each
- * list is in code unit order of the ids. While `outgoing` is not empty the membership is joint: whatever is decided
- * needs a majority of `voters` and one of `outgoing`.
+ * The cluster's members, as recorded in one log entry (thesis, chapter 4; joint consensus in section 4.3). Each list is
+ * sorted by id in code unit order. While `outgoing` is not empty the membership is joint: every decision needs a
+ * majority of both `voters` and `outgoing`.
  *
- * Without any voter it is that of a member which has not heard of its cluster yet.
+ * It has no voters on a member that has not heard from its cluster yet.
  */
 export interface Membership {
   readonly voters: readonly MemberRecord[];
-  /** The voters that were before, while joint; otherwise empty. */
+  /** The previous voters while joint; otherwise empty. */
   readonly outgoing: readonly MemberRecord[];
   readonly learners: readonly LearnerRecord[];
-  /** Those of `outgoing` that become learners when the joint state ends. */
+  /** Outgoing voters that become learners when the joint state ends. */
   readonly learnersNext: readonly LearnerRecord[];
-  /** Not to be used again, at most `removedIdsMax`; see `rememberedIds`. */
+  /** Ids that must not be reused, at most `removedIdsMax`; see `rememberedIds`. */
   readonly removedIds: readonly MemberId[];
 }
 
-/** Who has ordered a change of the membership, from where and why: for people, and of no effect. */
+/** Who requested a membership change, from where and why. Informational only. */
 export interface MembershipCause {
   readonly actor: string;
   readonly origin: string;
   readonly reason: string;
 }
 
-/** Bytes of each text of a cause. */
+/** Size limit of each field of a cause. */
 export const causeTextBytesMax = 256;
 /** Voters and learners together, outside of a joint state. */
 export const membersMax = 31;
-/** Ids that are remembered as used up. A cluster that has removed more is brought into a new one. */
+/** How many removed ids are remembered; see `rememberedIds`. */
 export const removedIdsMax = 256;
-/** Characters of an id, and of an address; printable ASCII without blanks. */
+/** Length limits of an id and an address. Both are printable ASCII without spaces. */
 export const memberIdMax = 128;
 export const memberAddressMax = 256;
 
@@ -59,7 +59,7 @@ export function votersOnly(voters: readonly MemberRecord[]): Membership {
   return { voters: sortedById(voters), outgoing: [], learners: [], learnersNext: [], removedIds: [] };
 }
 
-/** What a member knows that has yet to hear of its cluster. */
+/** The membership of a member that has not heard from its cluster yet. */
 export const noMembership: Membership = votersOnly([]);
 
 export function isJoint(membership: Membership): boolean {
@@ -83,10 +83,10 @@ export function isVoter(membership: Membership, id: MemberId): boolean {
 }
 
 /**
- * The removed ids after more members have gone. Of more than `removedIdsMax` the first in order are forgotten: such a
- * member would be unknown if it came back, and no longer be told that it was removed.
+ * Adds `gone` to the removed ids. Beyond `removedIdsMax`, the first in sort order are forgotten: if such a member
+ * returns, it is treated as unknown and is not told that it was removed.
  *
- * @param before In order.
+ * @param before Must be sorted.
  */
 export function rememberedIds(before: readonly MemberId[], gone: readonly MemberId[]): readonly MemberId[] {
   const tooMany = before.length + gone.length - removedIdsMax;
@@ -108,20 +108,20 @@ export function leaveJoint(membership: Membership): Membership {
 }
 
 /**
- * Whether those that are live can decide under `next`, alone and through the joint state that leads to it. For whoever
- * is about to change the membership: the core itself does not refuse what would lose the quorum.
+ * Whether the live members form a quorum of `next`, in both halves if it is joint. Check this before a membership
+ * change: the core does not reject a change that would lose the quorum.
  */
 export function keepsQuorum(next: Membership, isLive: (id: MemberId) => boolean): boolean {
   return hasMajority(next.voters, isLive) && (next.outgoing.length === 0 || hasMajority(next.outgoing, isLive));
 }
 
-/** Names what cannot be a membership about `membership`; undefined where it can be one. */
+/** Returns why the membership is invalid, or undefined if it is valid. */
 export function membershipProblem(membership: Membership): string | undefined {
   const { voters, outgoing, learners, learnersNext, removedIds } = membership;
   const lists = [voters, outgoing, learners, learnersNext];
   for (const records of lists) {
     const odd = records.find((record) => !isRecord(record));
-    if (odd !== undefined) return `a member cannot be ${JSON.stringify(odd)}`;
+    if (odd !== undefined) return `invalid member record ${JSON.stringify(odd)}`;
     if (!ascend(records.map(({ id }) => id))) return 'members are not in the order of their ids';
   }
   if (!removedIds.every(isMemberId) || !ascend(removedIds)) return 'removed ids are not in order';
@@ -133,13 +133,13 @@ export function membershipProblem(membership: Membership): string | undefined {
   return relationProblem(membership);
 }
 
-/** Asserts that `membership` can be one. */
+/** Asserts that the membership is valid. */
 export function checkMembership(membership: Membership): void {
   const problem = membershipProblem(membership);
   assert(problem === undefined, () => `membership: ${problem}`);
 }
 
-/** By id in code unit order, so that every member walks them in the same order. */
+/** Sorts by id in code unit order, so that every member iterates in the same order. */
 export function sortedById<T extends { readonly id: MemberId }>(records: readonly T[]): T[] {
   return [...records].sort((left, right) => byCodeUnit(left.id, right.id));
 }
@@ -163,7 +163,7 @@ function relationProblem({ voters, outgoing, learners, learnersNext, removedIds 
   for (const old of [...outgoing, ...learnersNext]) {
     const record = [...voters, ...outgoing].find(({ id }) => id === old.id);
     if (record?.directoryId !== old.directoryId || record.peerAddress !== old.peerAddress) {
-      return `${old.id} is told in two ways`;
+      return `${old.id} has conflicting records`;
     }
   }
   return undefined;

@@ -9,8 +9,8 @@ export const peerNumberMax = 2 ** 52;
 const hashPattern = /^[0-9a-f]{16}$/;
 
 /**
- * Whether every field of a message is of its type and can be true by itself. What it says about this member's log is
- * judged by the roles; the hashes of entries are verified where they are taken.
+ * Whether every field of a message has the right type and a valid value. The role handlers check it against the local
+ * log, and verify entry hashes on append.
  */
 export function isWellFormed(message: Message): boolean {
   const headIsFine =
@@ -31,7 +31,7 @@ function bodyIsFine(message: Message): boolean {
         isNumber(message.lastIndex, 0) &&
         isNumber(message.lastTerm, 0) &&
         message.lastTerm < message.term &&
-        // The leader asks for a real vote alone.
+        // A leadership transfer never uses a pre-vote.
         (message.transfer === undefined || (isTrue(message.transfer) && !message.preVote))
       );
     case 'vote-reply':
@@ -105,7 +105,7 @@ function baseIsFine(base: LogBase, term: number): boolean {
   return isObject(base) && isNumber(base.index, 1) && isNumber(base.term, 1) && base.term <= term && isHash(base.hash);
 }
 
-/** Checked by its very codec, which looks at the type of nothing: so that is done here. */
+/** Checks the field types first, since `membershipProblem` assumes them. */
 function membershipIsFine(membership: Membership): boolean {
   if (!isObject(membership)) return false;
   const { voters, outgoing, learners, learnersNext, removedIds } = membership;

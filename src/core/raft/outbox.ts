@@ -1,6 +1,6 @@
 import type { Message } from './types.ts';
 
-/** Messages kept back at once for a hard state that is not yet durable; any more are lost, as messages may be. */
+/** Limit on messages held until the hard state is durable. Further ones are dropped, which Raft tolerates. */
 export const heldMessagesMax = 4096;
 
 interface Held {
@@ -9,16 +9,16 @@ interface Held {
 }
 
 /**
- * Messages on their way out, in order. Each waits until the hard state that was current when it was made is durable:
- * a vote reply must not leave before the vote is on disk, and nobody need learn of a term that a crash could take back
- * (I8). Since versions rise along the queue, one that waits keeps back only what is younger.
+ * The queue of outgoing messages. Each is held until the hard state under which it was created is durable: a vote
+ * response must not be sent before the vote is on disk, and no peer need learn of a term that a crash could undo (I8).
+ * Versions increase along the queue, so a held message only blocks newer ones.
  */
 export class Outbox {
   #queue: Held[] = [];
 
   /** Queues a message made under hard state `hardVersion`. Returns false, and drops it, when too many are kept back. */
   push(message: Message, hardVersion: number, durableHardVersion: number): boolean {
-    // Only a disk that hangs lets this grow; what may leave at once is taken at the next ready().
+    // The queue only grows if the disk hangs; the next ready() takes all sendable messages.
     if (hardVersion > durableHardVersion && this.#queue.length >= heldMessagesMax) return false;
     this.#queue.push({ message, hardVersion });
     return true;
@@ -29,7 +29,7 @@ export class Outbox {
     return first !== undefined && first.hardVersion <= durableHardVersion;
   }
 
-  /** Takes out what may leave now. */
+  /** Removes and returns the messages that may be sent now. */
   release(durableHardVersion: number): Message[] {
     let end = 0;
     while ((this.#queue[end]?.hardVersion ?? Number.POSITIVE_INFINITY) <= durableHardVersion) end += 1;
@@ -38,7 +38,7 @@ export class Outbox {
     return released;
   }
 
-  /** The term has changed: what still waited for the disk belongs to a term that is over. */
+  /** Drops the held messages after a term change, since they belong to the old term. */
   dropHeld(durableHardVersion: number): void {
     this.#queue = this.#queue.filter((held) => held.hardVersion <= durableHardVersion);
   }

@@ -1,25 +1,24 @@
 import { assert } from '../../base/assert.ts';
 import type { MemberId } from './types.ts';
 
-/** Peers that are remembered, of all memberships since the start. */
+/** Limit on tracked peers, across all memberships since startup. */
 const peersMax = 1024;
 
 export type BootNews = 'first' | 'older' | 'same' | 'newer';
 
 /**
- * The greatest boot number heard of each peer. A boot is one life of a member: a crash, and what it lost, ends it. Two
- * starts with one boot, of which one can only be on an old copy of the directory, are told apart before the core: the
- * transport lets one of them pass (PeerGate).
+ * The highest boot number seen from each peer. A boot is one run of a member's process. If two starts share a boot
+ * number, one uses an old copy of the directory; the transport admits only one of them (PeerGate).
  */
 export class PeerBoots {
   readonly #boots = new Map<MemberId, number>();
 
-  /** 0 where the peer was not heard yet. */
+  /** Returns 0 if the peer has not been seen yet. */
   of(peer: MemberId): number {
     return this.#boots.get(peer) ?? 0;
   }
 
-  /** Whether one more peer may be heard that is no member as far as is known here. */
+  /** Whether there is capacity to track a peer that is not in the local membership. */
   hasRoomFor(peer: MemberId): boolean {
     return this.#boots.has(peer) || this.#boots.size < peersMax;
   }

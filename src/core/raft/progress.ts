@@ -28,16 +28,16 @@ export class Progress {
   #match = 0;
   /** Index of the next entry to send. Equal to match + 1 or the guess of a probe; ahead of match in `replicate`. */
   #next: number;
-  /** `probe` only: an append is under way, none follows it before an answer. */
+  /** `probe` only: an append is in flight, and no other is sent before a response. */
   #probeSent = false;
   /** An append is due even when there is no entry to send: it asks the follower where its log stands. */
   #emptyDue = true;
-  /** Greatest commit index told by an append. */
+  /** The highest commit index sent in an append. */
   #sentCommit = 0;
   #snapshotHasFailed = false;
   #heardTick: number;
   #roundAcked = 0;
-  /** Its answer was among those that confirmed a read round, and no heartbeat went to all peers since. */
+  /** This follower helped confirm a read round, and no heartbeat was broadcast since. */
   hasConfirmed = false;
 
   constructor(limits: ProgressLimits, next: number, tick: number) {
@@ -59,7 +59,7 @@ export class Progress {
     return this.#next;
   }
 
-  /** In this boot of the follower. Where the log reaches back far enough it is sent now, however long it is. */
+  /** Whether a snapshot failed in the follower's current boot. If so, even a long log is sent instead, if retained. */
   get snapshotHasFailed(): boolean {
     return this.#snapshotHasFailed;
   }
@@ -69,7 +69,7 @@ export class Progress {
     return this.#heardTick;
   }
 
-  /** Greatest read round of this term that the follower has answered in its present boot. */
+  /** Greatest read round of this term that the follower has answered in its current boot. */
   get roundAcked(): number {
     return this.#roundAcked;
   }
@@ -84,7 +84,7 @@ export class Progress {
     return !this.paused && !(this.#state === 'replicate' && this.inflights.full);
   }
 
-  /** An append without entries is due: one is owed, or the follower could commit more than it was told. */
+  /** Whether to send an empty append: one is scheduled, or it would advance the follower's commit index. */
   emptyAppendDue(commit: number): boolean {
     if (this.paused) return false;
     return this.#emptyDue || (commit > this.#sentCommit && this.#sentCommit < this.#next - 1);
@@ -96,17 +96,17 @@ export class Progress {
   }
 
   roundAnswered(round: number): void {
-    // Answers may overtake each other; an old one says nothing new.
+    // Responses may be reordered.
     if (round > this.#roundAcked) this.#roundAcked = round;
   }
 
-  /** Notes an append of `count` entries (0: an empty one) with `bytes` of data, which told the commit index. */
+  /** Records a sent append with `count` entries (possibly 0), `bytes` of data and this commit index. */
   sent(count: number, bytes: number, commit: number): void {
     assert(!this.paused, () => `an append was sent while ${this.#state} is paused`);
     this.#emptyDue = false;
     this.#sentCommit = commit;
     if (this.#state === 'probe') {
-      // Where a probe fails nothing was learned by sending more, so it goes alone and next stays.
+      // Further appends are wasted if the probe fails, so send only one and do not advance `next`.
       this.#probeSent = true;
       return;
     }
@@ -127,20 +127,20 @@ export class Progress {
     }
     this.inflights.freeTo(match);
     if (this.#state === 'probe' && match === this.#match) this.#becomeReplicate();
-    // The kept log reaches down to what the follower holds, so the snapshot is not needed (any more).
+    // The retained log reaches down to what the follower holds, so the snapshot is not needed (any more).
     if (this.#state === 'snapshot' && this.#match >= baseIndex) this.#becomeReplicate();
     return raised;
   }
 
   /**
-   * The follower refused an append at `rejected`; the logs may agree at `hint`, at the earliest. Returns whether that
-   * was news; a late refusal says nothing about what was sent since.
+   * Handles a rejected append at index `rejected`; `hint` is where the logs may match. Returns false for a stale
+   * rejection, which says nothing about later appends.
    */
   refused(rejected: number, hint: number): boolean {
     if (this.#state === 'snapshot') return false;
     if (this.#state === 'replicate') {
       if (rejected <= this.#match) return false;
-      // Something in the pipeline was lost: go on from what is certain.
+      // A pipelined append was lost: resume from the match index.
       this.becomeProbe();
       return true;
     }
@@ -151,11 +151,11 @@ export class Progress {
     return true;
   }
 
-  /** A heartbeat was answered: the follower is there, so whatever was held back for its silence may go. */
+  /** Handles a heartbeat response: the follower is alive, so a paused probe may resume. */
   answered(lastIndex: number): void {
     this.#probeSent = false;
-    // Asks where the follower's log stands. If messages were lost, its refusal leads back to a probe, also out of a
-    // window that is full of them.
+    // An empty append checks the follower's log. If messages were lost, its rejection restarts probing, even if the
+    // window is full of them.
     if (this.#match < lastIndex || this.#state === 'probe') this.#emptyDue = true;
   }
 
@@ -192,7 +192,7 @@ export class Progress {
     this.#snapshotHasFailed = true;
   }
 
-  /** The follower has started anew: what it acknowledged before counts no more, since it may have lost it. */
+  /** Resets the progress of a restarted follower, which may have lost entries that it had acknowledged. */
   restart(next: number): void {
     this.#enter('probe');
     this.#match = 0;
@@ -204,7 +204,7 @@ export class Progress {
     this.#emptyDue = true;
   }
 
-  /** Asserts what holds between any two calls; `lastIndex` is that of the leader's log. */
+  /** Asserts the class invariant; `lastIndex` is the leader's last log index. */
   check(lastIndex: number): void {
     assert(
       this.#match < this.#next && this.#next <= lastIndex + 1,

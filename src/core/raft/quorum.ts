@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { MemberId } from './types.ts';
 
-/** What a set of voters has decided so far: a majority for, a majority that can no longer be reached, or neither. */
+/** The state of a vote: a majority granted it, a majority is no longer possible, or it is undecided. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /**
@@ -9,7 +9,7 @@ export type VoteResult = 'won' | 'lost' | 'pending';
  * of elections and commits rests on (paper, sections 5.2 and 5.4).
  */
 export class Quorum {
-  /** In code unit order, so that whatever walks them does so in the same order on every member. */
+  /** Sorted in code unit order, so that every member iterates in the same order. */
   readonly voters: readonly MemberId[];
   /** Least number of voters that make a majority. */
   readonly majority: number;
@@ -45,7 +45,7 @@ export class Quorum {
       if (vote === false) refused += 1;
     }
     if (granted >= this.majority) return 'won';
-    // With so many against, those still silent cannot make a majority any more.
+    // The vote is lost once the remaining voters cannot form a majority.
     return refused > this.voters.length - this.majority ? 'lost' : 'pending';
   }
 }

@@ -30,18 +30,18 @@ import { expireTransfer, startTransfer } from './transfer.ts';
 import type { TransferResult } from './transfer.ts';
 import type { Entry, MemberId, Message, ProposeResult, ReadContext, Ready, Role, SoftState } from './types.ts';
 
-/** What became of a snapshot that a leader's host was asked to stream to a peer. `index`: the snapshot's. */
+/** The outcome of sending a snapshot to a peer. `index` is the snapshot's last index. */
 export type SnapshotReport = { readonly ok: true; readonly index: number } | { readonly ok: false };
 
 /**
  * The Raft algorithm of one member (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm",
- * extended version; Ongaro's thesis for pre-vote and reads) as a pure state machine: no clock, no I/O, no randomness
- * but that of the configuration. The host calls the verbs, then `ready()`, and does what it says in any order that
- * respects this: messages of a `Ready` may leave before its `persist` is written, everything that must not has been
- * kept back. Persist steps are written in order; several may be under way.
+ * extended version; Ongaro's thesis for pre-vote and reads) as a pure state machine: no clock, no I/O, and only
+ * injected randomness. The host feeds it input, calls `ready()`, and carries out the result. The messages of a `Ready`
+ * may be sent before its `persist` is written, since the core holds back those that must wait. Persist steps are
+ * written in order; several may be in flight.
  *
- * Not to be called from within itself; every call returns at once. Whoever sees an InvariantError from any method ends
- * the process: nothing that this core would say after it can be trusted.
+ * Not reentrant; no call blocks. After an InvariantError from any method the process must exit, since the core can no
+ * longer be trusted.
  */
 export class RaftCore {
   readonly #core: CoreState;
@@ -49,8 +49,8 @@ export class RaftCore {
   #watermarks: Watermarks;
 
   /**
-   * @param initial What was found on disk, and is durable by now. The core keeps the entries; nobody may change them.
-   * @throws InvariantError if settings or disk contradict themselves.
+   * @param initial The durable state loaded from disk. The core keeps the entries; do not modify them.
+   * @throws InvariantError if the settings or the loaded state are inconsistent.
    */
   constructor(config: RaftConfig, initial: RaftInitial) {
     checkConfig(config);
@@ -72,7 +72,7 @@ export class RaftCore {
     return this.#core.role;
   }
 
-  /** Who leads the present term; '' where unknown. */
+  /** The leader of the current term; '' if unknown. */
   get leader(): MemberId {
     return this.#core.leader;
   }
@@ -85,7 +85,7 @@ export class RaftCore {
     return this.#core.log.lastIndex;
   }
 
-  /** The log as it is in memory is durable here up to this index. */
+  /** The in-memory log is on the local disk up to this index. */
   get durableIndex(): number {
     return this.#core.durability.durableIndex;
   }
@@ -106,7 +106,7 @@ export class RaftCore {
     core.forwards.resendSince(core.ticks - core.config.electionTicksMin);
     if (core.electionElapsedTicks < core.electionTimeoutTicks && !core.isAlone) return;
     if (core.mayCampaign) campaign(core);
-    // A learner, or who was removed: somebody else will lead, and its reads must not wait for who does no more.
+    // A learner or removed member cannot campaign, but its reads must not wait for a dead leader.
     else if (core.leader !== '' && !core.quorum.has(core.id)) loseLeader(core);
   }
 
@@ -122,10 +122,9 @@ export class RaftCore {
   }
 
   /**
-   * Appends an entry to the leader's log. Accepted does not mean committed: it is when `Ready.committed` holds an entry
-   * with this index and this term, and never will be if one with this index and another term comes. The core keeps
-   * `data`; nobody may change it. The first byte is not one of a system entry (system-entries.ts), but that of a
-   * feature level.
+   * Appends an entry to the leader's log. It is committed once `Ready.committed` has an entry with this index and term,
+   * and lost if that index commits with another term. The core keeps `data`; do not modify it. `data` must not be a
+   * system entry (system-entries.ts), except for a feature level.
    */
   propose(data: Uint8Array): ProposeResult {
     const core = this.#core;
@@ -134,7 +133,7 @@ export class RaftCore {
     if (core.role !== 'leader') return { accepted: false, reason: 'not-leader' };
     if (core.transfer !== undefined) return { accepted: false, reason: 'transferring' };
     const { uncommittedBytes } = core.log;
-    // What is larger than the bound goes when nothing else waits, or it could never go.
+    // An entry larger than the limit is accepted when nothing else is pending, or it would never be.
     if (uncommittedBytes > 0 && data.length > 0 && uncommittedBytes + data.length > core.config.uncommittedBytesMax) {
       return { accepted: false, reason: 'uncommitted-full' };
     }
@@ -143,11 +142,11 @@ export class RaftCore {
   }
 
   /**
-   * Appends the membership that `changes` lead to, all of them together, through a joint state where the voters change;
-   * that state the leader leaves by itself. Done when `Ready.committedMembership` is the one that was wanted.
+   * Proposes all `changes` atomically. If the voters change, it goes through a joint state that the leader leaves
+   * automatically. Complete once `Ready.committedMembership` is the target membership.
    *
-   * @param options.force Also makes voters of members that have not caught up. Whether enough voters are reachable is
-   *   for the caller to judge (`keepsQuorum`): nothing is refused for that here.
+   * @param options.force Also promotes members that have not caught up. The caller must check that enough voters are
+   * reachable (`keepsQuorum`); the core does not.
    */
   proposeMembershipChange(
     changes: readonly MembershipChange[],
@@ -157,52 +156,50 @@ export class RaftCore {
   }
 
   /**
-   * Leader: hands over to a voter. Proposals are refused from now on until `Ready.transfersEnded` tells how it ended,
-   * after `electionTicksMin` ticks at the latest. Asked again for the same member it changes nothing; for another one,
-   * that takes the place of the first.
+   * Leader: transfers leadership to a voter. Proposals are rejected until `Ready.transfersEnded` reports the outcome,
+   * within `electionTicksMin` ticks. Repeating the call is a no-op; a different target supersedes the first.
    */
   transferLeadership(to: MemberId): TransferResult {
     return startTransfer(this.#core, to);
   }
 
   /**
-   * The host has evidence that the leader is gone. Forgets it, so that this member grants pre-votes to others that
-   * suspect it too, and asks for pre-votes at once unless `campaigns` is false (`retrySuspicion` does it later). Term
-   * and vote stay, and any word of the leader ends it. Once for the leader of a term: returns false where it was
-   * suspected before, and where none is known.
+   * Forgets the leader because the host has evidence that it is gone. This member then grants pre-votes, and requests
+   * them unless `campaigns` is false (`retrySuspicion` does so later). Term and vote do not change, and any message
+   * from the leader ends the suspicion. Returns false if no leader is known or it was already suspected in this term.
    */
   suspectLeader(campaigns = true): boolean {
     return suspectLeader(this.#core, campaigns);
   }
 
   /**
-   * The evidence still stands: asks for pre-votes again, or for the first time. Returns false where no suspicion stands
-   * any more, or this member may not campaign.
+   * Requests pre-votes while the leader is still suspected. Returns false if the suspicion has ended or this member may
+   * not campaign.
    */
   retrySuspicion(): boolean {
     return retrySuspicion(this.#core);
   }
 
-  /** The membership in force: that of the newest entry which says one, committed or not. */
+  /** The effective membership: the latest in the log, committed or not. */
   get membership(): Membership {
     return this.#core.memberships.inForce;
   }
 
-  /** Who has ordered the membership in force, where its entry is kept and says so. */
+  /** Who requested the effective membership, if its entry is retained and records it. */
   get membershipCause(): MembershipCause | undefined {
     return this.#core.memberships.cause;
   }
 
-  /** That of the newest entry known to be committed which says one; of no voters on a member that has none yet. */
+  /** The latest membership known to be committed. It has no voters if this member has none yet. */
   get committedMembership(): Membership {
     const { log, memberships } = this.#core;
     return memberships.at(log.commit);
   }
 
   /**
-   * The membership as of an index that is committed and kept, the base included; undefined outside of these. Undefined
-   * also where a member that joined was fed with entries from the first one on, up to the first that says a membership:
-   * what the cluster began with stands in no entry. It can neither compact to there nor send a snapshot of it.
+   * The membership at a committed, retained index, including the base; otherwise undefined. The initial membership is
+   * in no entry, so a member that joined by replaying the log from index 1 also returns undefined before the first
+   * membership entry. It can neither compact to such an index nor send a snapshot of it.
    */
   membershipAt(index: number): Membership | undefined {
     const { log, memberships } = this.#core;
@@ -212,10 +209,10 @@ export class RaftCore {
   }
 
   /**
-   * Asks for an index from which a read is linearizable (thesis, section 6.4), on any member. The answer comes in
-   * `Ready.confirmedReads`, or in `Ready.voidedReads` when no leader is known, leader or term changed, or more than
-   * `pendingReadsMax` wait: then ask anew with another context. A context that is pending already is ignored. A patient
-   * one costs no messages of its own and waits for the next heartbeat of the leader at most.
+   * Requests the index for a linearizable read (thesis, section 6.4), on any member. The result is in
+   * `Ready.confirmedReads`. The read is aborted (`Ready.voidedReads`) if no leader is known, the leader or term
+   * changes, or `pendingReadsMax` is exceeded; then retry with a new context. A duplicate context is ignored. A
+   * piggybacked (`patient`) read starts no round and waits at most for the leader's next heartbeat.
    */
   readIndex(context: ReadContext): void {
     const { id, config } = this.#core;
@@ -232,7 +229,7 @@ export class RaftCore {
     return isReady(this.#core, this.#handedSoftState);
   }
 
-  /** Hands out what there is to do since the last call, each thing once. The host owns the arrays, not the entries. */
+  /** Returns the new work since the last call. The host owns the arrays, but not the entries. */
   ready(): Ready {
     const ready = takeReady(this.#core, this.#handedSoftState);
     this.#handedSoftState = ready.softState ?? this.#handedSoftState;
@@ -240,7 +237,7 @@ export class RaftCore {
     return ready;
   }
 
-  /** Every persist step up to `sequence` is on disk. Releases what waited: votes, acknowledgements, commits. */
+  /** Reports that all persist steps up to `sequence` are on disk. Releases held votes, acknowledgements and commits. */
   reportDurable(sequence: number): void {
     const core = this.#core;
     core.durability.report(sequence);
@@ -264,15 +261,15 @@ export class RaftCore {
   }
 
   /**
-   * This start of a peer has answered the transport. Without this word a member that seldom writes to it would send its
-   * next message, a request for a vote perhaps, to an earlier start, where it counts for nothing. A voter that owes
-   * this member its answer is asked for it again. A boot of 0, or one lower than heard before, changes nothing.
+   * Reports the boot of a peer that the transport has connected to. Otherwise the next message, perhaps a vote request,
+   * could be addressed to an earlier boot and be ignored. Resends an unanswered vote request. A boot of 0, or a lower
+   * one than already seen, is ignored.
    */
   reportStart(peer: MemberId, boot: number): void {
     if (boot > 0) heardStart(this.#core, peer, boot);
   }
 
-  /** Ends what `Ready.snapshotsWanted` began. Ignored when the peer does not need the snapshot any more. */
+  /** Reports the outcome of a snapshot from `Ready.snapshotsWanted`. Ignored if the peer no longer needs it. */
   reportSnapshot(peer: MemberId, report: SnapshotReport): void {
     const core = this.#core;
     const progress = core.progress.get(peer);
@@ -289,8 +286,7 @@ export class RaftCore {
   }
 
   /**
-   * After a stall of the host: read rounds begun before it confirm nothing any more, since their answers may have
-   * waited as long as the stall; their reads join a new round.
+   * Restarts the read rounds in flight after the host has stalled, since their responses may be as old as the stall.
    */
   restartRounds(): void {
     this.#core.rounds.restart();
@@ -302,8 +298,8 @@ export class RaftCore {
   }
 
   /**
-   * A member that is not eligible neither campaigns nor leads; it keeps log and vote, follows and votes. One that leads
-   * asks another to take over at once. It campaigns only where nobody else can win, and then hands over.
+   * An ineligible member follows and votes, but neither campaigns nor leads; an ineligible leader resigns at once. It
+   * campaigns only if nobody else can win, and then transfers leadership.
    */
   setEligible(eligible: boolean): void {
     const core = this.#core;
@@ -327,17 +323,17 @@ export class RaftCore {
     this.#core.memberships.compactTo(index);
   }
 
-  /** What this peer has acknowledged to this member as the leader of the present term; 0 where it does not lead. */
+  /** The peer's match index in the current term; 0 if this member is not the leader. */
   acknowledgedBy(peer: MemberId): number {
     return this.#core.role === 'leader' ? (this.#core.progress.get(peer)?.match ?? 0) : 0;
   }
 
-  /** Term and prefix hash at an index of the kept log, its base included; undefined outside it. */
+  /** Term and prefix hash at an index of the retained log, its base included; undefined outside it. */
   prefixAt(index: number): Prefix | undefined {
     return this.#core.log.prefixAt(index);
   }
 
-  /** Kept entries of [from, to). The entries are shared: nobody may change them. */
+  /** The retained entries in [from, to). They are shared; do not modify them. */
   entriesBetween(from: number, to: number): Entry[] {
     return this.#core.log.between(from, to);
   }
@@ -362,7 +358,7 @@ export class RaftCore {
     core.heartbeatElapsedTicks += 1;
     if (core.heartbeatElapsedTicks < core.config.heartbeatTicks) return;
     beat(core);
-    // The word to campaign may have been lost, and goes with each heartbeat.
+    // TimeoutNow may have been lost, so resend it with each heartbeat.
     core.successorTold = false;
   }
 }

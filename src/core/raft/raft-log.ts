@@ -9,22 +9,22 @@ export interface Prefix {
 }
 
 /**
- * The kept log of one member, in memory, from `base.index + 1` on, and how far it is committed and applied. What of it
- * is durable is not known here (durability.ts).
+ * The retained log in memory, from `base.index + 1` on, with its commit and applied indexes. Durability is tracked in
+ * durability.ts.
  *
- * Invariant: base.index <= applied <= handedOut <= commit <= lastIndex; indexes contiguous, terms never falling.
+ * Invariant: base.index <= applied <= handedOut <= commit <= lastIndex; indexes are contiguous; terms never decrease.
  */
 export class RaftLog {
   #base: LogBase;
   #entries: Entry[];
   #commit: number;
-  /** Handed out to be applied. */
+  /** The last index handed to the host to apply. */
   #handedOut: number;
   #applied: number;
   #bytes = 0;
   #uncommittedBytes = 0;
 
-  /** Takes what was found on disk; `entries` are contiguous from `base.index + 1`. */
+  /** `entries` come from disk, and are contiguous from `base.index + 1`. */
   constructor(base: LogBase, entries: readonly Entry[], commit: number, applied: number) {
     this.#base = base;
     this.#entries = [];
@@ -64,7 +64,7 @@ export class RaftLog {
     return this.#handedOut < this.#commit;
   }
 
-  /** Data bytes of the kept entries. */
+  /** Data bytes of the retained entries. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -79,7 +79,7 @@ export class RaftLog {
     return index === this.#base.index ? this.#base : this.#entries[index - this.#base.index - 1];
   }
 
-  /** Entries of [from, to), all of them kept. The entries are shared: nobody may change them. */
+  /** The entries in [from, to), which must all be retained. They are shared; do not modify them. */
   between(from: number, to: number): Entry[] {
     assert(
       this.#base.index < from && from <= to && to <= this.lastIndex + 1,
@@ -106,7 +106,7 @@ export class RaftLog {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
-  /** Whether a log that ends there may hold all that is committed in this one. */
+  /** Whether a log with this last index and term could contain all entries committed here. */
   mayHoldCommitted(lastIndex: number, lastTerm: number): boolean {
     const term = this.prefixAt(this.commit)?.term ?? 0;
     return lastTerm > term || (lastTerm === term && lastIndex >= this.commit);
@@ -114,12 +114,12 @@ export class RaftLog {
 
   /**
    * The greatest index at or below `index` whose term is not above `term`: where a log that has `term` at `index` or
-   * later may agree with this one. Skips whole terms at a time (end of section 5.3). Term 0: below the kept log.
+   * later may agree with this one. Skips whole terms at a time (end of section 5.3). Term 0: below the retained log.
    */
   agreementBelow(index: number, term: number): { readonly index: number; readonly term: number } {
     let low = this.#base.index;
     let high = Math.min(index, this.lastIndex);
-    // Below the base no terms are known, and a log that does not agree at the base needs what is below it.
+    // Terms below the base are unknown, and a log that conflicts at the base needs compacted entries.
     if (high < low || this.#base.term > term) return { index: Math.max(0, Math.min(index, low - 1)), term: 0 };
     // Terms never fall along a log, hence binary search.
     while (low < high) {
@@ -130,7 +130,7 @@ export class RaftLog {
     return { index: low, term: this.prefixAt(low)?.term ?? 0 };
   }
 
-  /** Appends an entry of this member's own making and returns it. Keeps `data`: the caller must not change it. */
+  /** Creates, appends and returns a new entry. Keeps `data`: the caller must not modify it. */
   append(term: number, data: Uint8Array): Entry {
     const index = this.lastIndex + 1;
     const entry = { index, term, hash: extendPrefixHash(this.lastHash, index, term, data), data };
@@ -155,7 +155,7 @@ export class RaftLog {
     for (const entry of entries) this.#push(entry);
   }
 
-  /** Raises the commit index; a lower one is old news. */
+  /** Advances the commit index; a lower one is ignored. */
   commitTo(index: number): void {
     if (index <= this.#commit) return;
     assert(index <= this.lastIndex, () => `commit ${index} is above the last index ${this.lastIndex}`);
@@ -190,7 +190,7 @@ export class RaftLog {
     this.#base = { index, term: prefix.term, hash: prefix.hash };
   }
 
-  /** The log starts anew at a snapshot: all entries go, and what the snapshot covers counts as applied. */
+  /** Restarts the log at a snapshot: drops all entries, and counts the snapshot as applied. */
   restartAt(base: LogBase): void {
     assert(base.index > this.#commit, () => `snapshot at ${base.index} is not above commit ${this.#commit}`);
     this.#base = base;

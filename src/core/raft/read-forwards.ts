@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { contextKey } from './read-rounds.ts';
 import type { ReadContext } from './types.ts';
 
-/** Reads asked for in one message; further ones go in the next. */
+/** Limit on reads per message; further ones go in the next. */
 export const contextsPerMessageMax = 4096;
 
 interface Forwarded {
@@ -38,7 +38,7 @@ export class ReadForwards {
     return 'added';
   }
 
-  /** Takes what is queued, in batches of one message each. */
+  /** Marks the queued reads as sent, and returns them in batches of one message each. */
   send(tick: number): ReadContext[][] {
     const contexts = [...this.#queued.values()];
     for (const [key, context] of this.#queued) this.#sent.set(key, { context, sentTick: tick });
@@ -50,11 +50,11 @@ export class ReadForwards {
     return batches;
   }
 
-  /** Queues again what was sent at or before `tick` and not answered: the request or its answer may be lost. */
+  /** Requeues unanswered reads sent at or before `tick`, since the request or response may be lost. */
   resendSince(tick: number): void {
     const again = new Map<string, ReadContext>();
     for (const [key, forwarded] of this.#sent) {
-      // In the order of sending, so the rest is younger.
+      // The map is in send order, so the rest are newer.
       if (forwarded.sentTick > tick) break;
       again.set(key, forwarded.context);
     }
@@ -63,12 +63,12 @@ export class ReadForwards {
     this.#queued = new Map([...again, ...this.#queued]);
   }
 
-  /** An answer came. False: this read is not waited for, the answer is late or repeated. */
+  /** Completes a read. Returns false for a late or duplicate response. */
   answered(context: ReadContext): boolean {
     return this.#sent.delete(contextKey(context)) || this.#queued.delete(contextKey(context));
   }
 
-  /** Takes out every read: there is nobody left to answer them. */
+  /** Removes and returns all reads, once there is no leader to answer them. */
   clear(): ReadContext[] {
     const contexts = [...[...this.#sent.values()].map((forwarded) => forwarded.context), ...this.#queued.values()];
     this.#sent.clear();
@@ -76,7 +76,6 @@ export class ReadForwards {
     return contexts;
   }
 
-  /** Asserts the bound. */
   check(): void {
     assert(this.size <= this.#pendingMax, () => `${this.size} reads are pending`);
   }

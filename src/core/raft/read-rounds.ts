@@ -8,22 +8,21 @@ interface Round {
   readonly contexts: readonly ReadContext[];
 }
 
-/** One string per read, for sets of them. */
+/** A unique key for a read. */
 export function contextKey(context: ReadContext): string {
   return `${context.member}/${context.boot}/${context.counter}`;
 }
 
 /**
- * The reads of a leader (thesis, section 6.4): they wait, join a round, and are confirmed when a quorum has answered a
- * heartbeat of that round or a later one. A read joins only a round whose heartbeats go out after the read arrived;
- * joining one under way would let it miss what another leader has committed meanwhile. Patient reads begin no round of
- * their own: they go with the next one, or with the next heartbeat, which goes out anyway.
+ * A leader's pending reads (thesis, section 6.4). Each joins a round, and is confirmed once a quorum has answered a
+ * heartbeat of that round or a later one. A read never joins a round already in flight, or it could miss another
+ * leader's commits. Piggybacked (`patient`) reads start no round: they join the next round or regular heartbeat.
  */
 export class ReadRounds {
   readonly #pendingMax: number;
   readonly #roundsMax: number;
   #waiting: ReadContext[] = [];
-  /** How many of those waiting are not patient. */
+  /** The number of waiting reads that are not piggybacked. */
   #urgent = 0;
   // Invariant: numbers rise strictly, commits never fall.
   #rounds: Round[] = [];
@@ -51,12 +50,12 @@ export class ReadRounds {
     return this.#rounds.length;
   }
 
-  /** Reads wait that want a round of their own, and one more may be started for them. */
+  /** Whether a waiting read needs its own round, and the limit allows one. */
   get canStart(): boolean {
     return this.#urgent > 0 && this.#rounds.length < this.#roundsMax;
   }
 
-  /** Reads wait, patient ones or not, that a round which begins now would take along. */
+  /** Whether any read is waiting, piggybacked or not, and the limit allows a new round. */
   get canJoin(): boolean {
     return this.#waiting.length > 0 && this.#rounds.length < this.#roundsMax;
   }
@@ -96,13 +95,13 @@ export class ReadRounds {
     return confirmed;
   }
 
-  /** Rounds under way are void; their reads wait for a new one, before those that came later. */
+  /** Aborts the rounds in flight, and requeues their reads ahead of newer ones. */
   restart(): void {
     this.#wait([...this.#rounds.flatMap((round) => round.contexts), ...this.#waiting]);
     this.#rounds = [];
   }
 
-  /** The member has started anew: nobody waits for the reads of its earlier boots. */
+  /** Drops the reads of a member that has restarted. */
   forget(member: MemberId): void {
     const remains = (context: ReadContext): boolean => context.member !== member;
     this.#wait(this.#waiting.filter(remains));
@@ -110,7 +109,7 @@ export class ReadRounds {
     this.#keys = new Set(this.#all().map(contextKey));
   }
 
-  /** Takes out every read, and starts numbering again: the term of this leader is over. */
+  /** Removes and returns all reads and resets the round number, when leadership ends. */
   clear(): ReadContext[] {
     const contexts = this.#all();
     this.#wait([]);

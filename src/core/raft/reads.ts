@@ -3,7 +3,7 @@ import { contextsPerMessageMax } from './read-forwards.ts';
 import { sendHeartbeat } from './replication.ts';
 import type { MemberId, ReadContext, ReadIndexReply, ReadIndexRequest } from './types.ts';
 
-/** A read of this member. Without a leader, or with too many reads waiting, it is void at once. */
+/** Starts a local read. It is aborted at once if there is no leader or too many reads are pending. */
 export function requestRead(core: CoreState, context: ReadContext): void {
   if (core.role !== 'leader' && core.leader === '') {
     core.voidedReads.push(context);
@@ -13,9 +13,9 @@ export function requestRead(core: CoreState, context: ReadContext): void {
   if (added === 'full') core.voidedReads.push(context);
 }
 
-/** Leader: a peer asks for the read index. What there is no room for is void; what is pending already is a repeat. */
+/** Leader: handles a peer's ReadIndex request. Aborts reads over the limit, and ignores duplicates. */
 export function takeReadRequest(core: CoreState, { from, contexts }: ReadIndexRequest): void {
-  // A request proves what an answer to a heartbeat proves: its sender was in this term after the reads had arrived.
+  // Like a heartbeat response, the request proves that its sender was in this term after the reads arrived.
   const isConfirmed = core.ownTermCommitted && isQuorumWith(core, [from]);
   if (isConfirmed && contexts.some(({ patient }) => patient !== true)) {
     replyTo(core, contexts, core.log.commit);
@@ -31,7 +31,7 @@ function isQuorumWith(core: CoreState, peers: readonly MemberId[]): boolean {
   return core.quorum.agreed((voter) => Number(voter === core.id || peers.includes(voter))) === 1;
 }
 
-/** Follower: the leader has answered reads of this member. What is not waited for is a late or repeated answer. */
+/** Follower: handles a ReadIndex response. Ignores late and duplicate ones. */
 export function takeReadReply(core: CoreState, reply: ReadIndexReply): void {
   for (const context of reply.contexts) {
     if (!core.forwards.answered(context)) continue;
@@ -42,8 +42,7 @@ export function takeReadReply(core: CoreState, reply: ReadIndexReply): void {
 
 /** Leader: whether startReadRound would start one. */
 export function canStartReadRound(core: CoreState): boolean {
-  // Before an own entry is committed the commit index may lie below what an earlier leader has acknowledged (section
-  // 8).
+  // Until an entry of this term commits, the commit index may be behind an earlier leader's (section 8).
   return core.ownTermCommitted && core.rounds.canStart;
 }
 
@@ -60,7 +59,7 @@ export function startReadRound(core: CoreState): void {
   confirmReadRounds(core);
 }
 
-/** Leader: the heartbeats that are due. What waits for a round goes with them. */
+/** Leader: broadcasts heartbeats. Waiting reads piggyback on them. */
 export function beat(core: CoreState): void {
   if (core.ownTermCommitted && core.rounds.canJoin) core.rounds.start(core.log.commit);
   core.heartbeatElapsedTicks = 0;
@@ -97,7 +96,7 @@ export function forwardReads(core: CoreState): void {
   }
 }
 
-/** Notes own reads as void and tells peers that wait for the others that they must ask anew. */
+/** Aborts reads. Peers that forwarded any are notified, so that they retry. */
 export function voidReads(core: CoreState, contexts: readonly ReadContext[]): void {
   const theirs = contexts.filter((context) => context.member !== core.id);
   core.voidedReads.push(...contexts.filter((context) => context.member === core.id));

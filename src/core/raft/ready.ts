@@ -25,14 +25,14 @@ export function isReady(core: CoreState, handedSoftState: SoftState | undefined)
 }
 
 export function takeReady(core: CoreState, handedSoftState: SoftState | undefined): Ready {
-  // These produce messages, so they come first. What arrived since the last call travels together.
+  // These produce messages, so they come first. Everything since the last call is batched.
   startReadRound(core);
   sendAppends(core);
   tellSuccessor(core);
   forwardReads(core);
   const membership = core.memberships.inForce;
   const committedMembership = core.memberships.at(core.log.commit);
-  // Every field, each time: to put an object together from parts would cost more than all else that a turn does.
+  // Always set every field: assembling the object from parts would cost more than the rest of the turn.
   const ready: Ready = {
     softState: softStateChanged(core, handedSoftState) ? softStateOf(core) : undefined,
     membership: membership === core.handedMembership ? undefined : membership,

@@ -12,13 +12,13 @@ import { encodeMembership } from './system-entries.ts';
 import { checkTransfer } from './transfer.ts';
 import type { MemberId } from './types.ts';
 
-/** A learner that was silent for longer is not made a voter by itself. */
+/** A learner that has been silent for longer is not promoted automatically. */
 export const promotedSilenceHeartbeatsMax = 2;
 
 /**
- * Why a leader does not take a change now. Besides those of the plan: `own-term-uncommitted`: right after an election;
- * `change-under-way`: the one before is not committed, or its joint state not left; `transferring`: leadership is being
- * handed over; `not-caught-up`: a learner that is to vote lags. All of these pass; the last can be forced.
+ * Why a leader rejects a membership change. In addition to the plan's reasons: `own-term-uncommitted`: it was just
+ * elected; `change-under-way`: the previous change is uncommitted or still joint; `transferring`: a leadership transfer
+ * is in progress; `not-caught-up`: the learner to promote lags. These are transient; `force` skips the last.
  */
 export type MembershipRefusal =
   | 'not-leader'
@@ -30,23 +30,22 @@ export type MembershipRefusal =
   | Exclude<PlanRefusal, 'joint'>;
 
 /**
- * `accepted`: appended at `index`. `unchanged`: so it is already, said by the entry at `index`, which need not be
- * committed. Either is done once the committed membership is of an index not below and not joint.
+ * `accepted`: appended at `index`. `unchanged`: the entry at `index`, possibly uncommitted, already has this effect.
+ * Either is complete once a non-joint membership at or after `index` is committed.
  */
 export type MembershipChangeResult =
   | { readonly outcome: 'accepted'; readonly index: number; readonly term: number }
   | { readonly outcome: 'unchanged'; readonly index: number }
   | { readonly outcome: 'refused'; readonly reason: MembershipRefusal; readonly ids: readonly MemberId[] };
 
-/** How a change is to be made. */
 export interface ChangeOptions {
-  /** Also makes voters of members that have not caught up. */
+  /** Also promotes members that have not caught up. */
   readonly force: boolean;
-  /** Written into the entry, for people. Only where the feature level allows it. */
+  /** Recorded in the entry for operators. Set it only if the feature level allows it. */
   readonly cause?: MembershipCause | undefined;
 }
 
-/** Leader: appends the membership that the changes lead to, which is in force from then on. */
+/** Leader: appends the resulting membership, which takes effect immediately. */
 export function changeMembership(
   core: CoreState,
   changes: readonly MembershipChange[],
@@ -57,8 +56,8 @@ export function changeMembership(
   const { inForce, index } = core.memberships;
   const plan = planMembershipChange(inForce, changes, { force });
   if (plan.kind === 'unchanged') return { outcome: 'unchanged', index };
-  // Two that are not committed could make two majorities that do not meet (thesis, section 4.1); so could one before
-  // an entry of the own term is committed, where an earlier leader left another behind (raft-dev, 10 July 2015).
+  // Two uncommitted changes could create disjoint majorities (thesis, section 4.1). So could a change before an entry
+  // of this term commits, if an earlier leader left another change behind (raft-dev, 10 July 2015).
   if (!core.ownTermCommitted) return refused('own-term-uncommitted');
   if (isJoint(inForce) || index > core.log.commit) return refused('change-under-way');
   if (core.transfer !== undefined) return refused('transferring');
@@ -73,30 +72,30 @@ export function changeMembership(
 }
 
 /**
- * Leader, after the commit index may have risen: goes on from a joint membership that is committed, and hands over and
- * steps down once one without it is (thesis, section 4.2.2).
+ * Leader, after the commit index may have advanced: leaves a committed joint membership, and resigns once a membership
+ * in which it has no vote is committed (thesis, section 4.2.2).
  */
 export function settleMembership(core: CoreState): void {
   if (core.role !== 'leader' || core.memberships.index > core.log.commit) return;
   const { inForce } = core.memberships;
   if (isJoint(inForce)) {
-    // The same change, by the same order.
+    // This completes the same change, so it keeps the cause.
     if (core.ownTermCommitted) appendMembership(core, leaveJoint(inForce), core.memberships.cause);
   } else if (!core.quorum.has(core.id)) resign(core);
 }
 
-/** Leader, at each tick: makes voters of the learners that are to become some by themselves. */
+/** Leader, at each tick: promotes the `autoPromote` learners that have caught up. */
 export function promoteLearners(core: CoreState): void {
   const { inForce, index } = core.memberships;
   const waiting = inForce.learners.filter(({ autoPromote }) => autoPromote);
   if (waiting.length === 0 || index > core.log.commit || isJoint(inForce)) return;
-  // Whoever has just died still counts as active; as a voter it could hold up every commit.
+  // A learner that has just died still counts as active; as a voter it could block every commit.
   const heardSince = core.ticks - promotedSilenceHeartbeatsMax * core.config.heartbeatTicks;
   const ready = waiting.filter(({ id }) => {
     return isCaughtUp(core, id) && (core.progress.get(id)?.heardTick ?? Number.NEGATIVE_INFINITY) >= heardSince;
   });
   if (ready.length === 0) return;
-  // What it is refused for passes, and the next tick tries again.
+  // Any rejection is transient, and the next tick retries.
   changeMembership(
     core,
     ready.map(({ id }) => ({ kind: 'promote', id })),
@@ -113,12 +112,12 @@ export function isCaughtUp(core: CoreState, peer: MemberId): boolean {
   return progress.catchUp.isCaughtUp(progress.match, core.ticks, electionTicksMin);
 }
 
-/** Leader: heard within the shortest election timeout. */
+/** Leader: whether the peer was heard within the minimum election timeout. */
 export function isActive(core: CoreState, progress: Progress): boolean {
   return core.ticks - progress.heardTick < core.config.electionTicksMin;
 }
 
-/** Leader, at each tick and acknowledgement: how a learner keeps up. */
+/** Leader, at each tick and acknowledgement: updates a learner's catch-up state. */
 export function noteCatchUp(core: CoreState, progress: Progress): void {
   progress.catchUp?.note(progress.match, core.log.lastIndex, core.ticks, core.config.electionTicksMin);
 }
@@ -131,12 +130,12 @@ function appendMembership(core: CoreState, membership: Membership, cause: Member
   confirmReadRounds(core);
 }
 
-/** A voter that did not take over is passed over for so many election timeouts, where another one could. */
+/** After a transfer to a voter times out, other voters are preferred for this many election timeouts. */
 const missedTimeouts = 10;
 
 /**
- * Leader: who is to lead in its place: of the voters that are there the one that holds most, the first of several. One
- * that has just let the time for it pass may be kept from leading: any other that holds what is committed goes first.
+ * Leader: picks the active voter with the highest match index as successor, the first on a tie. A voter whose transfer
+ * recently timed out may be ineligible, so any other that has all committed entries is preferred.
  */
 export function successorOf(core: CoreState): MemberId | undefined {
   const { voters } = core.memberships.inForce;
@@ -149,9 +148,9 @@ export function successorOf(core: CoreState): MemberId | undefined {
   return best?.[0];
 }
 
-/** Leader: leads no more from now on, and says so to whoever is next, so that nobody waits for a timeout. */
+/** Leader: steps down and sends TimeoutNow to a successor, so that nobody waits for an election timeout. */
 export function resign(core: CoreState): void {
-  // The others learn what is committed.
+  // Send the latest commit index first.
   sendAppends(core);
   const successor = successorOf(core);
   if (successor !== undefined) {

@@ -3,9 +3,9 @@ import type { CoreState } from './core-state.ts';
 import type { Progress } from './progress.ts';
 import type { Entry, MemberId } from './types.ts';
 
-/** Leader: tells a peer that it lives, how far is committed and which read round is the newest. */
+/** Leader: sends a heartbeat with the commit index and the latest read round. */
 export function sendHeartbeat(core: CoreState, peer: MemberId): void {
-  // No more than what the follower surely holds: what lies above may differ from this log.
+  // Capped at the match index: the follower's later entries may differ from this log.
   const commit = Math.min(must(core.progress.get(peer), 'progress of a peer').match, core.log.commit);
   core.send({ kind: 'heartbeat', to: peer, term: core.term, commit, round: core.rounds.newest });
 }
@@ -19,10 +19,7 @@ export function hasAppendsToSend(core: CoreState): boolean {
   return false;
 }
 
-/**
- * Leader: sends each peer what its window has room for. Called once per ready(), so that all that was proposed since
- * the last one travels together.
- */
+/** Leader: fills each peer's window with appends. Called once per ready(), so that proposals are batched. */
 export function sendAppends(core: CoreState): void {
   for (const [peer, progress] of core.progress) {
     while (progress.open && progress.next <= core.log.lastIndex) {
@@ -33,8 +30,8 @@ export function sendAppends(core: CoreState): void {
 }
 
 /**
- * Leader: commits what a majority holds durably, this member included only as far as its own disk is. Only an entry of
- * the own term is committed by counting; older ones come with it (5.4.2, figure 8).
+ * Leader: commits the entries that are durable on a majority, counting only its own durable index. Only entries of the
+ * current term commit by counting replicas; older ones commit with them (5.4.2, figure 8).
  */
 export function advanceCommit(core: CoreState): void {
   const agreed = core.quorum.agreed((voter) => {
@@ -47,8 +44,8 @@ export function advanceCommit(core: CoreState): void {
 }
 
 /**
- * Sends one append, or asks for a snapshot where the entries before it are gone, or are too many for a follower that
- * has none. Returns whether it was an append.
+ * Sends one append and returns true. Requests a snapshot instead if the needed entries are compacted, or are too many
+ * for an empty follower.
  */
 function sendAppend(core: CoreState, peer: MemberId, progress: Progress): boolean {
   const prevIndex = progress.next - 1;
@@ -64,7 +61,7 @@ function sendAppend(core: CoreState, peer: MemberId, progress: Progress): boolea
     core.snapshotsWanted.push(peer);
     return false;
   }
-  // With a full window only an empty append goes out: it is refused if messages were lost.
+  // With a full window only an empty append is sent; it is rejected if messages were lost.
   const entries = progress.open ? core.log.bounded(progress.next, core.log.lastIndex, core.config.appendBytesMax) : [];
   const commit = core.log.commit;
   core.send({

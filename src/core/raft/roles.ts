@@ -5,8 +5,8 @@ import { newLeaderKnown } from './transfer.ts';
 import type { MemberId } from './types.ts';
 
 /**
- * Follows in `term`, under `leader` where it is known. From a higher term on nothing of the old one counts: votes,
- * reads, progress (paper, section 5.1).
+ * Becomes a follower in `term`; `leader` is '' if unknown. A higher term discards votes, reads and progress (paper,
+ * section 5.1).
  */
 export function becomeFollower(core: CoreState, term: number, leader: MemberId): void {
   assert(term >= core.term, () => `term fell from ${core.term} to ${term}`);
@@ -30,12 +30,12 @@ export function becomePreCandidate(core: CoreState): void {
   core.drawElectionTimeout();
 }
 
-/** Opens a new term with the own vote, which counts once it is durable. */
+/** Starts a new term and votes for itself. The vote counts once it is durable. */
 export function becomeCandidate(core: CoreState): void {
   assert(core.role !== 'leader' && core.mayCampaign, () => `a ${core.role} may not campaign`);
   leaveRole(core);
   voidForwards(core);
-  // The leader that it suspects is as gone in this term: until another is heard it may try again.
+  // The suspicion carries over to the new term, so this member may retry until it hears from a leader.
   const { suspects } = core;
   core.changeHardState(core.term + 1, core.id);
   core.suspects = suspects;
@@ -44,7 +44,6 @@ export function becomeCandidate(core: CoreState): void {
   core.drawElectionTimeout();
 }
 
-/** Leads the term that the election was won in. */
 export function becomeLeader(core: CoreState): void {
   assert(core.role === 'candidate' && core.vote === core.id, () => `a ${core.role} that voted for ${core.vote}`);
   leaveRole(core);
@@ -59,7 +58,7 @@ export function becomeLeader(core: CoreState): void {
   core.log.append(core.term, new Uint8Array(0));
 }
 
-/** Forgets who leads; term and vote stay. */
+/** Forgets the leader; term and vote do not change. */
 export function loseLeader(core: CoreState): void {
   assert(core.role !== 'leader', 'a leader knows who leads');
   voidForwards(core);
@@ -67,7 +66,7 @@ export function loseLeader(core: CoreState): void {
 }
 
 function leaveRole(core: CoreState): void {
-  // While the term is still the old one, so that the answers count with those who asked in it.
+  // Abort before the term changes, so that the responses carry the term of the requests.
   if (core.role === 'leader') voidReads(core, core.rounds.clear());
   assert(core.rounds.size === 0, () => `${core.rounds.size} reads wait for a ${core.role}`);
   core.progress.clear();

@@ -5,7 +5,7 @@ import type { ProgressState } from './progress.ts';
 import { isActive, isCaughtUp, successorOf } from './reconfigure.ts';
 import type { LogBase, MemberId, Role } from './types.ts';
 
-/** What a leader knows of one peer. */
+/** The leader's view of one peer. */
 export interface PeerStatus {
   readonly id: MemberId;
   readonly state: ProgressState;
@@ -16,7 +16,7 @@ export interface PeerStatus {
   readonly inflightMessages: number;
   readonly inflightBytes: number;
   readonly learner: boolean;
-  /** Could vote without holding up any commit: a learner that keeps pace, a voter that holds what is committed. */
+  /** The peer would not delay commits: a learner that keeps pace, or a voter that has all committed entries. */
   readonly caughtUp: boolean;
 }
 
@@ -31,12 +31,12 @@ export interface RaftStatus {
   /** '' where unknown. */
   readonly leader: MemberId;
   readonly eligible: boolean;
-  /** In force, and the index of the entry that says it. */
+  /** The effective membership, and the index of its entry. */
   readonly membership: Membership;
   readonly membershipIndex: number;
-  /** Leadership on its way to another member, since a tick of this core; undefined where it stays. */
+  /** The leadership transfer in progress, if any. */
   readonly transfer: Transfer | undefined;
-  /** Leader only: who is to lead in its place where nobody is named; '' where no other voter is there. */
+  /** Leader only: the default transfer target; '' if no other voter is active. */
   readonly successor: MemberId;
   readonly ownTermCommitted: boolean;
   readonly base: LogBase;
@@ -45,13 +45,13 @@ export interface RaftStatus {
   readonly durableIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** Data bytes of kept entries, and of those above the commit index. */
+  /** Data bytes of retained entries, and of those above the commit index. */
   readonly keptBytes: number;
   readonly uncommittedBytes: number;
   readonly pendingReads: number;
   /** Leader only, in a fixed order. */
   readonly peers: readonly PeerStatus[];
-  /** Greatest boot heard of each peer, 0 where none was. */
+  /** The highest boot seen from each peer; 0 if none. */
   readonly peerBoots: Readonly<Record<MemberId, number>>;
   readonly dropped: Readonly<Record<DropReason, number>>;
 }

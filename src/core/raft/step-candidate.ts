@@ -6,7 +6,7 @@ import { stepFollower } from './step-follower.ts';
 import type { Message, VoteRequest } from './types.ts';
 import { voidReads } from './reads.ts';
 
-/** A message of the own term for a pre-candidate or candidate. */
+/** Handles a current-term message as a pre-candidate or candidate. */
 export function stepCandidate(core: CoreState, message: Exclude<Message, VoteRequest>): void {
   switch (message.kind) {
     case 'append':

@@ -7,7 +7,7 @@ import { takeReadReply, voidReads } from './reads.ts';
 import { newLeaderKnown } from './transfer.ts';
 import type { AppendRequest, Entry, Heartbeat, Message, SnapshotMessage, VoteRequest } from './types.ts';
 
-/** A message of the own term for a follower. */
+/** Handles a current-term message as a follower. */
 export function stepFollower(core: CoreState, message: Exclude<Message, VoteRequest>): void {
   switch (message.kind) {
     case 'append':
@@ -20,11 +20,11 @@ export function stepFollower(core: CoreState, message: Exclude<Message, VoteRequ
       if (hearLeader(core, message.from)) takeSnapshot(core, message);
       return;
     case 'timeout-now':
-      // Without the last entries it could not win. Whoever still leads tells it again when it has them.
+      // This member cannot win without the last entries. The leader resends TimeoutNow once it has them.
       if (hearLeader(core, message.from) && core.verifiedIndex >= message.index) campaignAtOnce(core);
       return;
     case 'read-index':
-      // The asker will learn of another leader, or of none.
+      // The sender will find out who the leader is, if there is one.
       voidReads(core, message.contexts);
       return;
     case 'read-index-reply':
@@ -45,14 +45,14 @@ export function stepFollower(core: CoreState, message: Exclude<Message, VoteRequ
 export function acknowledgeDurable(core: CoreState): void {
   const { durableHardVersion, durableIndex, hardVersion } = core.durability;
   if (core.role !== 'follower' || core.leader === '') return;
-  // An answer could not leave yet, and the report that lets it go may cover more entries.
+  // A response could not be sent yet, and the durability report that releases it may cover more entries.
   if (durableHardVersion < hardVersion) return;
   const match = Math.min(core.verifiedIndex, durableIndex);
   if (match <= core.acknowledgedIndex || match < core.log.base.index) return;
   sendAccepted(core, match);
 }
 
-/** There is one leader per term; a second one is told nothing, and counted. */
+/** Records contact with the leader. A message from a second leader in the same term is dropped and counted. */
 function hearLeader(core: CoreState, leader: string): boolean {
   if (core.leader !== '' && core.leader !== leader) {
     core.drop('two-leaders');
@@ -68,7 +68,7 @@ function hearLeader(core: CoreState, leader: string): boolean {
 }
 
 function takeHeartbeat(core: CoreState, heartbeat: Heartbeat): void {
-  // Above what was compared with this leader's log the entries may be others.
+  // Entries above the verified index may differ from the leader's.
   core.log.commitTo(Math.min(heartbeat.commit, core.verifiedIndex));
   core.send({ kind: 'heartbeat-reply', to: heartbeat.from, term: core.term, round: heartbeat.round });
 }
@@ -94,14 +94,14 @@ function takeAppend(core: CoreState, append: AppendRequest): void {
   takeEntries(core, append.from, append.entries);
   verified(core, last);
   const commit = Math.min(append.commit, last);
-  // An append that only raises the commit index needs no answer. A leader that still waits for one asks again after
+  // An append that only raises the commit index needs no response. A leader that still waits for one asks again after
   // each heartbeat. This follower answers as soon as such an append raises nothing.
   const onlyCommits = append.entries.length === 0 && commit > log.commit && last <= core.acknowledgedIndex;
   log.commitTo(commit);
   if (!onlyCommits) acknowledge(core, last);
 }
 
-/** The message begins below the kept log, where everything is committed and hence equal. */
+/** The message begins below the retained log, where everything is committed and hence equal. */
 function takeAppendAcrossBase(core: CoreState, append: AppendRequest): void {
   const { log } = core;
   const atBase = append.entries[log.base.index - append.prevIndex - 1];
@@ -123,8 +123,8 @@ function takeAppendAcrossBase(core: CoreState, append: AppendRequest): void {
 }
 
 /**
- * Takes the entries that are not held yet. Entries that are held stay, even when the message ends before them: it may
- * be a late one (section 5.3, step 3 of AppendEntries in figure 2).
+ * Appends the missing entries. Matching entries are kept even beyond the end of the message, which may be a delayed one
+ * (section 5.3, step 3 of AppendEntries in figure 2).
  */
 function takeEntries(core: CoreState, leader: string, entries: readonly Entry[]): void {
   const { log } = core;
@@ -141,7 +141,7 @@ function takeEntries(core: CoreState, leader: string, entries: readonly Entry[])
   verifyHashes(leader, log.prefixAt(first.index - 1), fresh);
   if (first.index <= log.lastIndex) {
     assert(
-      // A leader never changes its own log either, so what was compared with it stays (leader append-only, 5.3).
+      // Verified entries are never replaced either, since a leader's log is append-only (5.3).
       first.index > log.commit && first.index > core.verifiedIndex,
       () => `${leader} would replace entry ${first.index}; commit ${log.commit}, verified ${core.verifiedIndex}`,
     );
@@ -150,7 +150,7 @@ function takeEntries(core: CoreState, leader: string, entries: readonly Entry[])
   core.replaceEntries(fresh);
 }
 
-/** Each entry must carry the hash of the prefix that it ends: nothing damaged on its way here is ever stored. */
+/** Verifies each entry's prefix hash, so that an entry corrupted in transit is never stored. */
 function verifyHashes(leader: string, before: Prefix | undefined, entries: readonly Entry[]): void {
   assert(before !== undefined, 'entries follow one that is not held');
   let hash = before.hash;
@@ -196,7 +196,7 @@ function takeSnapshot(core: CoreState, message: SnapshotMessage): void {
   }
   const own = log.prefixAt(snapshot.index);
   if (own !== undefined && own.term === snapshot.term) {
-    // The log holds all that the snapshot covers, so what follows it is kept (figure 13, step 6).
+    // The log already contains the snapshot's entries, so later entries are kept (figure 13, step 6).
     compareHash(message.from, snapshot.index, own, snapshot.hash);
     verified(core, snapshot.index);
     log.commitTo(snapshot.index);
@@ -212,8 +212,8 @@ function verified(core: CoreState, index: number): void {
 }
 
 /**
- * Accepts up to `index`, which equals the leader's log: at once if that is durable, otherwise acknowledgeDurable will
- * once it is. Until then the leader cannot count it, and it never leaves if the term ends first.
+ * Acknowledges that the log matches the leader's up to `index`: now if it is durable, otherwise later through
+ * acknowledgeDurable. Nothing is sent if the term ends first.
  */
 function acknowledge(core: CoreState, index: number): void {
   verified(core, index);

@@ -5,7 +5,7 @@ import { noteCatchUp, settleMembership } from './reconfigure.ts';
 import { advanceCommit } from './replication.ts';
 import type { AppendReply, HeartbeatReply, Message, VoteRequest } from './types.ts';
 
-/** A message of the own term for a leader. */
+/** Handles a current-term message as the leader. */
 export function stepLeader(core: CoreState, message: Exclude<Message, VoteRequest>): void {
   switch (message.kind) {
     case 'append-reply':
@@ -41,8 +41,8 @@ function takeAppendReply(core: CoreState, reply: AppendReply): void {
   }
   progress.heard(core.ticks);
   if (!reply.accepted) {
-    // The follower's term at the hint tells how far down the logs cannot agree, so whole terms are skipped on both
-    // sides and one refusal per term is the worst case (end of section 5.3).
+    // The follower's term at the hint lets both sides skip whole terms, so the worst case is one rejection per term
+    // (end of section 5.3).
     progress.refused(reply.rejectedIndex, core.log.agreementBelow(reply.hintIndex, reply.hintTerm).index);
     return;
   }
@@ -51,7 +51,7 @@ function takeAppendReply(core: CoreState, reply: AppendReply): void {
   if (!raised) return;
   advanceCommit(core);
   settleMembership(core);
-  // Where it was told before, an entry may have been lost on the way.
+  // Resend TimeoutNow: the target may have ignored an earlier one because an entry was lost.
   if (core.transfer?.to === reply.from && progress.match === core.log.lastIndex) core.successorTold = false;
 }
 

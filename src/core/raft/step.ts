@@ -10,7 +10,7 @@ import { stepFollower } from './step-follower.ts';
 import { stepLeader } from './step-leader.ts';
 import type { MemberId, Message, VoteRequest } from './types.ts';
 
-/** Takes a message from a peer, or drops it and counts why. */
+/** Handles a message from a peer, or drops it and counts the reason. */
 export function stepMessage(core: CoreState, message: Message): void {
   const reason = addressProblem(core, message);
   if (reason !== undefined) {
@@ -34,15 +34,15 @@ export function stepMessage(core: CoreState, message: Message): void {
 }
 
 /**
- * A candidate has deposed this leader, which only one does that was told to take over. Where that was long ago, and it
- * was deaf meanwhile, it lacks by now what is committed and cannot win: this member can, and nobody need wait for a
- * timeout. One that might win is left to try.
+ * Handles being deposed by a candidate, which must be a transfer target. If its TimeoutNow was long delayed, it lacks
+ * committed entries and cannot win, so this member campaigns without waiting for a timeout. A candidate that might win
+ * is left to try.
  */
 function answerDeposition(core: CoreState, { lastIndex, lastTerm }: VoteRequest): void {
   if (!core.log.mayHoldCommitted(lastIndex, lastTerm)) campaignAtOnce(core);
 }
 
-/** The transport has met this start of a peer, perhaps before the core gets a message of it. */
+/** Records a peer's boot as reported by the transport, possibly before any message from it. */
 export function heardStart(core: CoreState, peer: MemberId, boot: number): void {
   if (!core.peers.includes(peer)) return;
   const news = core.boots.heard(peer, boot);
@@ -59,15 +59,15 @@ function addressProblem(core: CoreState, message: Message): DropReason | undefin
 }
 
 /**
- * Members of the membership in force are heard. Of others only requests are, since this log may lack the entry by which
- * the sender came (thesis, section 4.1): a leader must be able to send it, and a candidate may need this very vote.
- * What they answer counts for nothing. That they belong to this cluster at all was seen by the transport.
+ * Whether to accept a message from this sender. From non-members only requests are accepted, since the local log may
+ * lack the entry that added them (thesis, section 4.1): a leader must be able to send that entry, and a candidate may
+ * need this vote. The transport has already checked that they belong to this cluster.
  */
 function mayConcern(core: CoreState, { kind, from }: Message): boolean {
   if (core.peers.includes(from)) return true;
   switch (kind) {
     case 'vote-request':
-      // A used-up id comes back never, and without its vote nobody waits for it.
+      // A removed id never returns, and no quorum depends on it.
       return !core.memberships.inForce.removedIds.includes(from) && core.boots.hasRoomFor(from);
     case 'append':
     case 'heartbeat':
@@ -86,7 +86,7 @@ function mayConcern(core: CoreState, { kind, from }: Message): boolean {
   }
 }
 
-/** What a peer said in an earlier life, or what was assumed of it, counts no more: it may have lost what it knew. */
+/** Discards all state about a peer's earlier boot, since the peer may have lost data. */
 function forgetEarlierBoot(core: CoreState, peer: MemberId): void {
   switch (core.role) {
     case 'leader':
@@ -98,7 +98,7 @@ function forgetEarlierBoot(core: CoreState, peer: MemberId): void {
       core.votes.forget(peer);
       return;
     case 'follower':
-      // Nobody leads after a restart, so there is no leader to wait for.
+      // A restarted member is no longer the leader.
       if (core.leader === peer) loseLeader(core);
       return;
     default:
@@ -106,7 +106,7 @@ function forgetEarlierBoot(core: CoreState, peer: MemberId): void {
   }
 }
 
-/** An answer must be to a question of this boot; a request may come from a peer that has not heard this boot yet. */
+/** A response must be addressed to this boot; a request may come from a peer that does not know the boot yet. */
 function isForThisBoot(core: CoreState, message: Message): boolean {
   if (message.toBoot === core.config.boot) return true;
   if (isReply(message)) {
@@ -115,7 +115,7 @@ function isForThisBoot(core: CoreState, message: Message): boolean {
   }
   if (message.toBoot === 0) return true;
   core.drop('other-boot');
-  // The sender works with what it knew of an earlier life of this member. A sign of the present one ends that.
+  // The sender only knows an earlier boot of this member, so send it the current one.
   sendSignOfLife(core, message.from);
   return false;
 }
@@ -139,7 +139,7 @@ function isReply(message: Message): boolean {
   }
 }
 
-/** Confirms no read round; the term and boot that it carries are its message. */
+/** Sends this member's term and boot, without confirming a read round. */
 function sendSignOfLife(core: CoreState, to: MemberId): void {
   core.send({ kind: 'heartbeat-reply', to, term: core.term, round: 0 });
 }
@@ -149,8 +149,8 @@ function answerEarlierTerm(core: CoreState, message: Message): void {
     case 'append':
     case 'heartbeat':
     case 'snapshot':
-      // A leader of the past steps down when it hears of the present term. Without this answer a member whose term
-      // went ahead while it was cut off could never come back: it needs a quorum to campaign, and hears no leader.
+      // This response makes a stale leader step down. Without it, a member whose term advanced during a partition could
+      // never rejoin: it needs a quorum to campaign, and accepts no leader.
       sendSignOfLife(core, message.from);
       return;
     case 'vote-request':
@@ -171,7 +171,7 @@ function answerEarlierTerm(core: CoreState, message: Message): void {
   }
 }
 
-/** A higher term than the own one. Returns whether the message is still to be taken. */
+/** Handles the higher term of a message. Returns whether to process the message. */
 function followHigherTerm(core: CoreState, message: Message): boolean {
   if (message.kind === 'vote-request') {
     if (leaderIsAlive(core) && message.transfer !== true) {
@@ -192,7 +192,7 @@ function followHigherTerm(core: CoreState, message: Message): boolean {
   return true;
 }
 
-/** Only the leader of a term says this. */
+/** Whether only a leader sends this kind of message. */
 function isOfLeader({ kind }: Message): boolean {
   return kind === 'append' || kind === 'heartbeat' || kind === 'snapshot' || kind === 'timeout-now';
 }

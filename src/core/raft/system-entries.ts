@@ -33,7 +33,7 @@ export const featureLevelMax = 1_000_000;
 /** One encoding at a time: each ends with `finish`. */
 const writer = new WireWriter();
 
-/** Whether the data of an entry is one of those of this file, or of a later version's. */
+/** Whether the data is a system entry, including kinds from later versions. */
 export function isSystemData(data: Uint8Array): boolean {
   return (data[0] ?? 0) >= systemTagMin;
 }
@@ -46,16 +46,15 @@ export function isFeatureLevelData(data: Uint8Array): boolean {
   return data[0] === featureLevelTag;
 }
 
-/** What such an entry says. */
 export interface MembershipEntry {
   readonly membership: Membership;
-  /** undefined: the leader has done it by itself, or nobody has told. */
+  /** Undefined if the leader made the change automatically, or no cause was given. */
   readonly cause: MembershipCause | undefined;
 }
 
 /**
- * @param cause Only where the feature level allows it: older versions cannot read it.
- * @throws InvariantError where it cannot be a membership.
+ * @param cause Pass it only if the feature level allows it: older versions cannot read it.
+ * @throws InvariantError if the membership is invalid.
  */
 export function encodeMembership(membership: Membership, cause?: MembershipCause): Uint8Array {
   checkMembership(membership);
@@ -71,12 +70,12 @@ export function encodeMembership(membership: Membership, cause?: MembershipCause
   return writer.finish();
 }
 
-/** As `decodeMembershipEntry`, without who has ordered it. */
+/** Like `decodeMembershipEntry`, without the cause. */
 export function decodeMembership(data: Uint8Array): Membership {
   return decodeMembershipEntry(data).membership;
 }
 
-/** @throws InvariantError for anything that `encodeMembership` does not write: a member that skipped it would part. */
+/** @throws InvariantError for anything that `encodeMembership` does not write: skipping it would cause divergence. */
 export function decodeMembershipEntry(data: Uint8Array): MembershipEntry {
   return decodeStrictly('membership entry', data, (reader) => {
     expectTag(reader, membershipTag);
@@ -98,7 +97,7 @@ export function decodeMembershipEntry(data: Uint8Array): MembershipEntry {
   });
 }
 
-/** The entry by which members begin to write what is new since the level before. */
+/** Encodes the entry that raises the feature level, after which members may write that level's formats. */
 export function encodeFeatureLevel(level: number): Uint8Array {
   assert(isFeatureLevel(level), () => `feature level is ${level}`);
   return writer.byte(featureLevelTag).varint(level).finish();
@@ -115,9 +114,9 @@ export function decodeFeatureLevel(data: Uint8Array): number {
 }
 
 /**
- * What follows in a log after a level that is too high cannot be read: the entry is refused before.
+ * Rejects an unsupported feature level, since the entries after it cannot be read.
  *
- * @param levelMax The highest that this build supports.
+ * @param levelMax The highest level that this build supports.
  * @throws StorageError 'refused' naming both levels and what to do; InvariantError as `decodeFeatureLevel`.
  */
 export function checkFeatureLevel(data: Uint8Array, levelMax: number): void {
@@ -185,5 +184,5 @@ function readLearner(reader: WireReader): LearnerRecord {
 
 function expectTag(reader: WireReader, expected: number): void {
   const found = reader.byte();
-  if (found !== expected) throw new WireError(`tag ${found}, expected is ${expected}`, reader.offset - 1);
+  if (found !== expected) throw new WireError(`tag ${found}, expected ${expected}`, reader.offset - 1);
 }

@@ -8,13 +8,13 @@ export type TransferResult =
   | { readonly accepted: false; readonly reason: 'not-leader' | 'is-leader' | 'not-voter' };
 
 /**
- * Leader: hands over to a voter (thesis, section 3.10). New proposals are refused from now on, so that one which lags
- * catches up; one that keeps pace is told to campaign right behind the last entries.
+ * Leader: starts a leadership transfer (thesis, section 3.10). New proposals are rejected, so that a lagging target
+ * catches up. A target that keeps pace gets TimeoutNow right after the last entries.
  */
 export function startTransfer(core: CoreState, to: MemberId): TransferResult {
   if (core.role !== 'leader') return { accepted: false, reason: 'not-leader' };
   if (to === core.id) return { accepted: false, reason: 'is-leader' };
-  // A voter of the old half alone would lead for as long as the joint state lasts.
+  // An outgoing voter could lead only until the joint state ends.
   if (!holds(core.memberships.inForce.voters, to)) return { accepted: false, reason: 'not-voter' };
   if (core.transfer?.to === to) return { accepted: true };
   endTransfer(core, 'replaced');
@@ -23,7 +23,7 @@ export function startTransfer(core: CoreState, to: MemberId): TransferResult {
   return { accepted: true };
 }
 
-/** Leader: the member that is to lead is to be told so, for the first time or since that may have been lost. */
+/** Leader: whether TimeoutNow should be sent or resent to the transfer target. */
 export function mayTellSuccessor(core: CoreState): boolean {
   const { log, successorTold, transfer } = core;
   if (transfer === undefined || successorTold || core.role !== 'leader') return false;
@@ -31,13 +31,13 @@ export function mayTellSuccessor(core: CoreState): boolean {
   if (isJoint(core.memberships.inForce)) return false;
   const progress = core.progress.get(transfer.to);
   if (progress === undefined) return false;
-  // Whatever it lacks is on its way. Nobody waits for its disk: it asks for votes only once all of that is durable. One
-  // that lags behind what is committed may have a disk that hangs, and would lead nobody meanwhile.
+  // All missing entries are in flight. There is no need to wait for the target's disk: it requests votes only once they
+  // are durable. A target behind the commit index may have a hung disk, and would leave the cluster leaderless.
   const keepsPace = progress.match >= log.commit && progress.state === 'replicate' && progress.next > log.lastIndex;
   return keepsPace || progress.match === log.lastIndex;
 }
 
-/** Leader: tells the member that is to lead to campaign. To be called behind the appends of the same turn. */
+/** Leader: sends TimeoutNow to the transfer target. Call it after the appends of the same turn. */
 export function tellSuccessor(core: CoreState): void {
   if (!mayTellSuccessor(core)) return;
   const { to } = must(core.transfer, 'transfer of leadership');
@@ -45,19 +45,19 @@ export function tellSuccessor(core: CoreState): void {
   core.send({ kind: 'timeout-now', to, term: core.term, index: core.log.lastIndex });
 }
 
-/** To be called at each tick: one election timeout is all the time that there is. */
+/** Ends a transfer after one election timeout. Call it at each tick. */
 export function expireTransfer(core: CoreState): void {
   if (core.transfer === undefined) return;
   if (core.ticks - core.transfer.sinceTick >= core.config.electionTicksMin) endTransfer(core, 'timed-out');
 }
 
-/** Somebody leads, this member perhaps, after it was not known who does. */
+/** Ends the transfer once a new leader is known, which may be this member. */
 export function newLeaderKnown(core: CoreState): void {
   if (core.transfer === undefined) return;
   endTransfer(core, core.leader === core.transfer.to ? 'transferred' : 'other-leader');
 }
 
-/** The membership in force has changed. */
+/** Ends the transfer if a membership change has taken away the target's vote. */
 export function checkTransfer(core: CoreState): void {
   const { transfer } = core;
   if (transfer !== undefined && !holds(core.memberships.inForce.voters, transfer.to)) endTransfer(core, 'not-voter');

@@ -1,8 +1,8 @@
 import type { Membership } from './membership.ts';
 
 /**
- * What travels into and out of the Raft core: entries, messages between members, and the bundle (`Ready`) that the
- * core hands to its host. Everything here is a plain value; nothing here does I/O.
+ * The inputs and outputs of the Raft core: entries, messages between members, and the `Ready` for the host. All are
+ * plain values.
  */
 
 /** Configured name of a member, never reused within a cluster. */
@@ -15,14 +15,14 @@ export type MemberId = string;
  */
 export type PrefixHash = string;
 
-/** Where a log (or its kept part) begins: the last entry that is *not* in it any more. */
+/** Where a log (or its retained part) begins: the last entry that is *not* in it any more. */
 export interface LogBase {
   readonly index: number;
   readonly term: number;
   readonly hash: PrefixHash;
 }
 
-/** One entry of the log. Empty `data` is the entry by which a new leader opens its term. */
+/** One log entry. Empty `data` marks the no-op with which a leader starts its term. */
 export interface Entry {
   readonly index: number;
   readonly term: number;
@@ -30,7 +30,7 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** What must be on disk before anything that depends on it leaves the member. `vote` is '' where none was given. */
+/** State that must be durable before any message that depends on it is sent. `vote` is '' if none was cast. */
 export interface HardState {
   readonly term: number;
   readonly vote: MemberId;
@@ -41,7 +41,7 @@ export interface ReadContext {
   readonly member: MemberId;
   readonly boot: number;
   readonly counter: number;
-  /** Starts no round of its own: it joins the next one, which begins with the next heartbeat at the latest. */
+  /** A piggybacked read: it starts no round, but joins the next, at the latest with the next heartbeat. */
   readonly patient?: true;
 }
 
@@ -61,11 +61,11 @@ export interface VoteRequest extends MessageHead {
   readonly preVote: boolean;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** A real vote that the leader itself has asked for: answered although a leader is heard (thesis, section 4.2.3). */
+  /** The vote is for a leadership transfer, so it is processed even if the leader is alive (thesis, section 4.2.3). */
   readonly transfer?: true;
 }
 
-/** A granted pre-vote reply repeats the asked term; a refused one carries the voter's own term. */
+/** A granted pre-vote echoes the requested term; a rejected one carries the voter's own term. */
 export interface VoteReply extends MessageHead {
   readonly kind: 'vote-reply';
   readonly preVote: boolean;
@@ -88,9 +88,9 @@ export interface AppendReply extends MessageHead {
   readonly accepted: boolean;
   /** Accepted only; otherwise 0. */
   readonly matchIndex: number;
-  /** Refused only: the prevIndex that did not match. */
+  /** Rejections only: the prevIndex that did not match. */
   readonly rejectedIndex: number;
-  /** Refused only: the greatest index at which the logs may agree, and the term the follower has there. */
+  /** Rejections only: the highest index at which the logs may match, and the follower's term there. */
   readonly hintIndex: number;
   readonly hintTerm: number;
 }
@@ -108,18 +108,18 @@ export interface HeartbeatReply extends MessageHead {
   readonly round: number;
 }
 
-/** Steps in only after the host holds the whole verified snapshot in a synced directory of its own. */
+/** Passed to the core only after the host has verified the whole snapshot and synced it to a staging directory. */
 export interface SnapshotMessage extends MessageHead {
   readonly kind: 'snapshot';
   readonly snapshot: LogBase;
-  /** In force at the snapshot's index. */
+  /** The membership at the snapshot's index. */
   readonly membership: Membership;
 }
 
-/** The leader hands over: the addressee is to campaign at once (thesis, section 3.10). */
+/** Tells the target of a leadership transfer to campaign immediately (thesis, section 3.10). */
 export interface TimeoutNow extends MessageHead {
   readonly kind: 'timeout-now';
-  /** Who does not hold the leader's log up to here is not to campaign. 0: not said, by an earlier version. */
+  /** The target campaigns only if its log matches the leader's up to this index. Earlier versions send 0. */
   readonly index: number;
 }
 
@@ -128,7 +128,7 @@ export interface ReadIndexRequest extends MessageHead {
   readonly contexts: readonly ReadContext[];
 }
 
-/** `index` 0: the leader could not confirm; the contexts are void. */
+/** An `index` of 0 means that the leader could not confirm the reads, and they are aborted. */
 export interface ReadIndexReply extends MessageHead {
   readonly kind: 'read-index-reply';
   readonly contexts: readonly ReadContext[];
@@ -149,7 +149,7 @@ export type Message =
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** What may change without being persisted; handed out whenever it differs from what was handed out before. */
+/** State that is not persisted. It is reported whenever it changes. */
 export interface SoftState {
   readonly role: Role;
   readonly term: number;
@@ -180,9 +180,9 @@ export interface ConfirmedRead {
 }
 
 /**
- * How an attempt to hand over ended. `transferred`: the addressee leads. `timed-out`: it did not within one election
- * timeout. `replaced`: another was asked to lead instead. `not-voter`: it lost its vote meanwhile. `other-leader`:
- * somebody else was elected.
+ * The outcome of a leadership transfer. `transferred`: the target leads. `timed-out`: it did not win within an election
+ * timeout. `replaced`: another transfer superseded it. `not-voter`: the target lost its vote. `other-leader`: another
+ * member was elected.
  */
 export interface TransferEnd {
   readonly to: MemberId;
@@ -191,9 +191,9 @@ export interface TransferEnd {
 
 export interface Ready {
   readonly softState: SoftState | undefined;
-  /** The membership in force, whenever it is another than was handed out before: whom to connect to. */
+  /** The effective membership, if it has changed. It determines which peers to connect to. */
   readonly membership: Membership | undefined;
-  /** That of the newest committed entry that says one, whenever it is another than was handed out before. */
+  /** The latest committed membership, if it has changed. */
   readonly committedMembership: Membership | undefined;
   readonly persist: Persist | undefined;
   /** Safe to send at once: what depends on unsynced state is held back inside the core until `reportDurable`. */
@@ -204,7 +204,7 @@ export interface Ready {
   readonly voidedReads: readonly ReadContext[];
   /** Peers that need a snapshot; the host streams one and answers with `reportSnapshot`. */
   readonly snapshotsWanted: readonly MemberId[];
-  /** What became of `transferLeadership`, in order. */
+  /** The outcomes of `transferLeadership`, in order. */
   readonly transfersEnded: readonly TransferEnd[];
 }
 

@@ -1,6 +1,6 @@
 import type { MemberId } from './types.ts';
 
-/** Answers to the vote or pre-vote under way. The first answer of a voter counts, unless it is forgotten. */
+/** The responses in the current vote or pre-vote. A voter's first response counts, unless it is forgotten. */
 export class Votes {
   readonly #answers = new Map<MemberId, boolean>();
 
@@ -12,7 +12,7 @@ export class Votes {
     if (!this.#answers.has(voter)) this.#answers.set(voter, granted);
   }
 
-  /** Its answer was one of an earlier life, or a refused pre-vote that it gives now. */
+  /** Discards a response from an earlier boot, or a pre-vote rejection that the voter has since reversed. */
   forget(voter: MemberId): void {
     this.#answers.delete(voter);
   }

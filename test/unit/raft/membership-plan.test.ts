@@ -240,7 +240,7 @@ describe('a membership', () => {
     ['voters out of order', { ...abc, voters: ['b', 'a'].map(recordOf) }, /order/],
     ['a voter twice', { ...abc, voters: ['a', 'a'].map(recordOf) }, /order/],
     ['removed ids out of order', membershipOf(['a'], { removedIds: ['y', 'x'] }), /order/],
-    ['a bad record', { ...abc, voters: [{ ...recordOf('a'), directoryId: '' }] }, /cannot be/],
+    ['a bad record', { ...abc, voters: [{ ...recordOf('a'), directoryId: '' }] }, /invalid member record/],
     ['a learner that votes', membershipOf(['a'], { learners: [learnerOf('a')] }), /voter and learner/],
     [
       'a learner of the old half',
@@ -261,12 +261,12 @@ describe('a membership', () => {
     [
       'two directories of one id',
       membershipOf(['a'], { outgoing: [{ ...recordOf('a'), directoryId: 'e'.repeat(32) }] }),
-      /two ways/,
+      /conflicting records/,
     ],
     [
       'two addresses of one id',
       membershipOf(['a'], { outgoing: [{ ...recordOf('a'), peerAddress: 'z:1' }] }),
-      /two ways/,
+      /conflicting records/,
     ],
   ])('has not %s', (_what, membership, expected) => {
     expect(membershipProblem(membership)).toMatch(expected);
