@@ -13,7 +13,7 @@ import { inOrder, takeIdentity } from './membership/own-identity.ts';
 import { hasRejoined } from './membership/rejoining.ts';
 import { recover, type Recovered } from './recovery.ts';
 
-/** Prepares a member to serve: takes its identity, finds its place in a cluster, and recovers its disk. */
+/** Prepares a member to serve: loads its identity, forms or joins a cluster, and recovers its data from disk. */
 export class Bootstrap {
   identity: Identity | undefined;
   recovered: Recovered | undefined;
@@ -27,7 +27,7 @@ export class Bootstrap {
   readonly #options: MemberReplicaOptions;
   readonly #stopAsked: Promise<void>;
   readonly #isOver: () => boolean;
-  /** It looks for a running cluster, and never forms one. */
+  /** The member joins a running cluster, and never forms one. */
   #joins: boolean;
 
   /** @param isOver True once the member serves or stops. */
@@ -38,7 +38,7 @@ export class Bootstrap {
     this.#joins = options.join !== undefined;
   }
 
-  /** As its data directory says, once that was read: see `rejoinedId`. */
+  /** The id from the data directory, once that has been read: see `rejoinedId`. */
   get memberId(): MemberId {
     return this.identity?.memberId ?? this.#options.memberId;
   }
@@ -90,7 +90,7 @@ export class Bootstrap {
     const own = must(this.identity, 'identity of a member');
     const returns = hasRejoined(own.memberId);
     const why = returns ? ` as ${own.memberId}, since the directory of ${configuredIdOf(own.memberId)} is lost` : '';
-    this.waitingFor = `the cluster to take it in${why}`;
+    this.waitingFor = `the cluster to add it${why}`;
     const joined = await joinCluster(own, {
       join,
       peerAddress: this.ownAddress,
@@ -178,7 +178,7 @@ export class Bootstrap {
     const startMs = clock.monotonicMs();
     this.waitingFor = 'its data directory to be read';
     // A large state takes longer to load than a stop may take.
-    const stopped = new StorageError('refused', 'state', 'the member stops');
+    const stopped = new StorageError('refused', 'state', 'the member is stopping');
     const goOn = (): void => {
       if (this.#isOver()) throw stopped;
     };
@@ -208,7 +208,7 @@ export class Bootstrap {
     this.waitingFor = '';
   }
 
-  /** '' if it is not configured. */
+  /** This member's peer address; '' if it is not configured. */
   get ownAddress(): string {
     const { initialMembers, memberId, peerAddress } = this.#options;
     return peerAddress ?? initialMembers.find(({ id }) => id === memberId)?.peerAddress ?? '';

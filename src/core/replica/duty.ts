@@ -15,11 +15,11 @@ export interface Duty {
   tick(nowTick: number, stalled: boolean): void;
 }
 
-/** What a duty may use. */
+/** The dependencies of a leader task. */
 export interface DutyParts {
   /** The shortest length of a tick. */
   readonly tickMs: number;
-  /** The applied state of this member. Another object after a snapshot. */
+  /** The applied state of this member. Installing a snapshot replaces the object. */
   readonly state: () => Registry;
   /**
    * Proposes a command of the member itself. Rejects with RollcallError. If the command must only take effect in the

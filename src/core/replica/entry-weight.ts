@@ -15,11 +15,12 @@ const changesMax = 1_000;
 export const entryWeightMax = 50_000;
 /** The most bytes of keys that one command may replace or delete. */
 export const movedBytesMax = 24 * 1024 * 1024;
-/** Heavier commands are refused. */
+/** Heavier commands are rejected. */
 export const commandWeightMax = movedBytesMax / keyBytesPerUs;
 
 /**
- * In microseconds. A command for one instance weighs nothing, since the number of commands in an entry is also limited.
+ * The estimated time to apply, in microseconds. A single-instance command weighs nothing, since the number of commands
+ * per entry is also limited.
  */
 export function weightOf(state: Registry, { body }: Command): number {
   if (body.kind === 'change-table') return state.table(body.table).movedBytes(body.command) / keyBytesPerUs;

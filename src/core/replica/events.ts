@@ -13,11 +13,11 @@ export type ReplicaEvent =
       readonly revision: number;
       readonly entries: number;
       readonly ms: number;
-      /** That have loaded the state. */
+      /** The number of threads that loaded the state. */
       readonly threads: number;
       readonly torn: string;
     }
-  /** A record on disk was damaged; its second copy was intact. */
+  /** A record on disk was corrupt; its second copy was intact. */
   | { readonly kind: 'record-mended'; readonly problem: string }
   /** The end of the log may be lost. The member does not vote until it has recovered it from the others. */
   | { readonly kind: 'log-damaged'; readonly lastIndex: number; readonly problem: string }
@@ -34,26 +34,26 @@ export type ReplicaEvent =
       readonly voters: string;
       readonly learners: string;
     } & Partial<MembershipCause>)
-  /** The cluster now uses a higher feature level. Members of older versions are refused from now on. */
+  /** The cluster now uses a higher feature level. Members of older versions are rejected from now on. */
   | { readonly kind: 'feature-level'; readonly level: number }
   | { readonly kind: 'transferred'; readonly to: MemberId; readonly outcome: TransferEnd['outcome'] }
   | { readonly kind: 'joined'; readonly clusterId: string }
   /** The directory of member `lost` is lost. The member joins its cluster again as `memberId`. */
   | { readonly kind: 'rejoins'; readonly lost: MemberId; readonly memberId: MemberId }
-  /** A member that has joined again does not get its former vote yet. */
+  /** A member that has rejoined does not get its former vote yet. */
   | { readonly kind: 'place-refused'; readonly former: MemberId; readonly problem: string }
   /** The cluster has removed this member, which will end soon. */
   | { readonly kind: 'removed'; readonly by: MemberId }
   /** The leader's streams have ended and its port refuses. An election begins before the timeout. */
   | { readonly kind: 'suspected'; readonly leader: MemberId; readonly term: number }
   | { readonly kind: 'stalled'; readonly stallMsMin: number }
-  /** This cluster and the one that was restored from it both run; `member` is of the other one. */
+  /** This cluster and one restored from it are both running; `member` belongs to the other one. */
   | { readonly kind: 'two-clusters'; readonly other: string; readonly member: MemberId }
   | { readonly kind: 'connected'; readonly peer: MemberId }
   | { readonly kind: 'unreachable'; readonly peer: MemberId; readonly reason: string }
   | { readonly kind: 'expired'; readonly leases: number }
   | { readonly kind: 'disk-nearly-full' | 'disk-has-room'; readonly freeBytes: number }
-  /** Too few members have room on their disks, so this leader takes only writes that need none. */
+  /** Too few members have free disk space, so this leader accepts only writes that need none. */
   | { readonly kind: 'writes-limited'; readonly members: readonly MemberId[] }
   | { readonly kind: 'writes-unlimited' }
   | { readonly kind: 'flushed'; readonly index: number; readonly keys: number; readonly ms: number }
@@ -92,7 +92,7 @@ export interface ReplicaObserver {
   /** For metrics, called often: how late the consensus side was, ms. */
   late?(kind: LateKind, ms: number): void;
   /**
-   * The member cannot continue: a write has failed, data is damaged, or an invariant is broken. End the process. Called
+   * The member cannot continue: a write has failed, data is corrupt, or an invariant is broken. End the process. Called
    * once.
    */
   fatal(error: unknown): void;

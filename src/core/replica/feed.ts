@@ -14,7 +14,7 @@ interface FollowedScope {
   changedAt: number;
 }
 
-/** A table with such scopes. */
+/** A table that has followed scopes. */
 interface FollowedTable {
   readonly scopes: Map<string, FollowedScope>;
   /** Changes up to this revision are processed. */

@@ -1,4 +1,4 @@
-// The fast way from a clean stop to the next start: see "The flat file" in docs/architecture/storage.md.
+// The startup cache, which speeds up the start after a clean shutdown: see docs/architecture/storage.md.
 import type { Clock } from '../../base/clock.ts';
 import { StorageError } from '../../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
@@ -9,25 +9,25 @@ import { BlockPacker } from '../storage/state/flat-blocks.ts';
 import { loadState } from '../storage/state/state-loader.ts';
 import type { StateChange, StateSnapshot, StateStore } from '../storage/state/state-store.ts';
 
-/** A smaller state loads from LevelDB in a fraction of a second, so it gets no flat file. */
+/** A smaller state loads from LevelDB in a fraction of a second, so it gets no startup cache. */
 export const flatBytesMin: number = 8 * 1_024 * 1_024;
 
-/** Of the check, between two batches, ms. */
+/** The longest pause between two batches of the verification, ms. */
 const pauseMsMax = 10;
 
-/** A state that came from the flat file, and that `checkFlat` has yet to compare with the store. */
+/** A state that came from the startup cache, and that `checkFlat` has yet to compare with the store. */
 export interface Unchecked {
   readonly store: StateStore;
   /** The store as it was at the start. */
   readonly snapshot: StateSnapshot;
-  /** Of the records in the flat file. */
+  /** The checksum of the records in the startup cache. */
   readonly checksum: number;
   /** Set by `checkFlat`. */
   isVerified: boolean;
 }
 
 /**
- * The index of the flat file, while it may be the only intact copy of `store`. Until then the file must not be
+ * The index of the startup cache, while it may be the only intact copy of `store`. Until then the file must not be
  * overwritten, and the log after this index is needed.
  */
 export function unverifiedIndex(unchecked: Unchecked | undefined, store: StateStore): number | undefined {
@@ -35,8 +35,8 @@ export function unverifiedIndex(unchecked: Unchecked | undefined, store: StateSt
 }
 
 /**
- * Writes the flat file and closes the store, if the store has exactly this state and the disk has room. Never rejects:
- * without the file, the next start is only slower.
+ * Writes the startup cache and closes the store, if the store has exactly this state and the disk has space. Never
+ * rejects: without the file, the next start is only slower.
  */
 export async function leaveFlat(
   state: Pick<Registry, 'heldRanges' | 'position' | 'stateHash' | 'storedBytes'>,
@@ -52,11 +52,11 @@ export async function leaveFlat(
     // The file must not make the disk nearly full. A small record, such as a lease, grows by about a third there.
     if (freeBytes >= (state.storedBytes + limitBytes) * 1.5) await store.closeWithFlat(state.heldRanges(), isLate);
   } catch {
-    // The caller closes the store, and hears of a failure to do so.
+    // The caller closes the store, and sees any error from that.
   }
 }
 
-/** Loads the state from the flat file. Undefined: there is none, or it cannot be used. */
+/** Loads the state from the startup cache. Undefined: there is none, or it cannot be used. */
 export async function loadFlat(
   store: StateStore,
   createState: () => Registry,
@@ -83,12 +83,12 @@ export async function loadFlat(
 }
 
 /**
- * Does what a load from the flat file left out: reads the store, computes its hash, and compares its records with those
- * of the file. If they match, it removes the file. Pauses after each batch for as long as the batch took, so that
+ * Does what a load from the startup cache left out: reads the store, computes its hash, and compares its records with
+ * those of the file. If they match, it removes the file. Pauses after each batch for as long as the batch took, so that
  * calls go first.
  *
- * @throws StorageError 'damaged' as `loadState`, and if the records differ; 'refused' if the store was closed,
- *   or if the member stops. The next start then checks again.
+ * @throws StorageError 'damaged' as `loadState`, and if the records differ; 'refused' if the store was closed, or if
+ * the member stops. The next start then checks again.
  */
 export async function checkFlat(unchecked: Unchecked, clock: Clock, isStopped: () => boolean): Promise<void> {
   const { checksum, snapshot, store } = unchecked;
@@ -100,7 +100,7 @@ export async function checkFlat(unchecked: Unchecked, clock: Clock, isStopped: (
       yield batch;
       const pauseMs = Math.min(clock.monotonicMs() - startMs, pauseMsMax);
       await new Promise<void>((resolve) => void clock.setTimer(pauseMs, resolve));
-      if (isStopped()) throw new StorageError('refused', 'state', 'the member stops');
+      if (isStopped()) throw new StorageError('refused', 'state', 'the member is stopping');
       startMs = clock.monotonicMs();
     }
   }
@@ -123,7 +123,7 @@ export async function checkFlat(unchecked: Unchecked, clock: Clock, isStopped: (
   joiner.finish();
   packer.take();
   if (packer.checksum !== checksum) {
-    throw new StorageError('damaged', 'state', 'the flat file that this start has read differs from the stored state');
+    throw new StorageError('damaged', 'state', 'the startup cache differs from the stored state');
   }
   await store.removeFlat?.();
   unchecked.isVerified = true;

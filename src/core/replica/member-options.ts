@@ -38,7 +38,7 @@ export interface MemberReplicaOptions {
   readonly createState: () => Registry;
   /** For the status: why the last scheduled backup failed, or ''. */
   readonly backupError?: () => string;
-  /** Further duties of the leader. Default: none. */
+  /** Additional leader tasks. Default: none. */
   readonly duties?: (parts: DutyParts) => readonly Duty[];
   /** Default 100: changes are collected for this long before they are written. */
   readonly flushIntervalMs: number;
@@ -46,7 +46,7 @@ export interface MemberReplicaOptions {
   readonly logKeepBytes: number;
   /** Default 256 MiB: above this, no entries are applied until some are flushed. */
   readonly unflushedBytesMax: number;
-  /** Default 2 GiB: above this, a leader refuses what adds to the state. */
+  /** Default 2 GiB: above this, a leader rejects writes that grow the state. */
   readonly stateBytesMax: number;
   /** Entries that no member can apply. All members treat them as empty. Default: none. */
   readonly skipEntries?: readonly EntryName[];

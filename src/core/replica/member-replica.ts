@@ -25,7 +25,7 @@ import { within } from './within.ts';
 
 type Phase = StatusSources['phase'];
 
-/** One member from start to stop. Refuses every call with NOT_SERVING until it serves. */
+/** One member from start to stop. Rejects every call with NOT_SERVING until it serves. */
 export class MemberReplica implements Replica {
   readonly electionTimeoutMs: number;
   /** Changes of all tables except the instances. */
@@ -68,7 +68,7 @@ export class MemberReplica implements Replica {
     return this.#serving?.state.registry ?? this.#emptyState;
   }
 
-  /** As its data directory says, once that was read: see `rejoinedId`. */
+  /** The id from the data directory, once that has been read: see `rejoinedId`. */
   get memberId(): MemberId {
     return this.#bootstrap.memberId;
   }
@@ -94,7 +94,7 @@ export class MemberReplica implements Replica {
   }
 
   /**
-   * Stops the member. Everything acknowledged becomes durable, and everything else is refused. Rejects if the disk
+   * Stops the member. Everything acknowledged becomes durable, and everything else is rejected. Rejects if the disk
    * fails, or does not answer within `graceMs`. May be called at any time, and twice.
    */
   stop(graceMs: number): Promise<void> {
@@ -112,7 +112,7 @@ export class MemberReplica implements Replica {
   async #stop(graceMs: number): Promise<void> {
     const { clock, consensus } = this.#options;
     const endMs = clock.monotonicMs() + graceMs;
-    // The flat file is optional, so it must leave time to close everything.
+    // The startup cache is optional, so it must leave time to close everything.
     const flatEndMs = endMs - graceMs / 5;
     await this.handOver(graceMs / 2);
     try {
@@ -274,7 +274,7 @@ export class MemberReplica implements Replica {
         startId: 1 + this.#options.random.below('start-id', Number.MAX_SAFE_INTEGER),
         clientAddress: this.#options.clientAddress,
         peerAddress: ownAddress,
-        // Others refuse a member that has lost entries without knowing it. This member knows, and does not vote.
+        // Others reject a member that has lost entries without knowing it. This member knows, and does not vote.
         startIndex: damage === undefined ? lastIndex : Number.MAX_SAFE_INTEGER,
         levels: this.#options.levels,
       },
@@ -311,7 +311,7 @@ export class MemberReplica implements Replica {
     this.#options.clock.setTimer(this.electionTimeoutMs, () => {
       if (this.#phase !== 'serving') return;
       const problem = `member ${this.memberId} was removed from cluster ${this.clusterId} for good`;
-      const advice = 'To bring this machine in again, start with an empty directory, a new member id and --join';
+      const advice = 'To add this machine again, start with an empty directory, a new member id and --join';
       this.#serving?.onFatal(new StorageError('refused', 'identity', `${problem}. ${advice}.`));
     });
   }

@@ -4,14 +4,14 @@ import type { MemberId } from '../raft/types.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 
 /**
- * The topics on which parts above the replica question each other. The position in the list is the number on the wire,
- * so only append.
+ * The topics of queries between higher-level components on different members. The list index is the wire value, so only
+ * append.
  */
 export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
 export type QuestionTopic = (typeof questionTopics)[number];
 export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
 
-/** The parts that answer on this member. */
+/** This member's query handlers, by topic. */
 export class Questions {
   readonly #answerers = new Map<QuestionTopic, Answerer>();
 
@@ -36,7 +36,7 @@ export class Questions {
     });
   }
 
-  /** Returns undefined if no part answers this question. Rejects only if an invariant is broken. */
+  /** Returns undefined if no handler responds to the query. Rejects only if an invariant is broken. */
   async answer(from: MemberId, topic: QuestionTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
     try {
       return await this.#answerers.get(topic)?.(from, question);

@@ -21,9 +21,9 @@ export interface Recovered {
   readonly consensus: RecoveredConsensus;
   /** Undefined if the state is intact. Otherwise the state is empty, and this says where it can be recovered from. */
   readonly lost: LostState | undefined;
-  /** Set if the state came from the flat file. */
+  /** Set if the state came from the startup cache. */
   readonly unchecked?: Unchecked | undefined;
-  /** Set if the stored state was corrupt, and has been rebuilt from the flat file. Describes the corruption. */
+  /** Set if the stored state was corrupt, and has been rebuilt from the startup cache. Describes the corruption. */
   readonly rebuilt?: string | undefined;
   /** The threads that have loaded the state. Default: one. */
   readonly threads?: number;
@@ -31,8 +31,8 @@ export interface Recovered {
 
 /**
  * Opens the state, then the log, then the hard state, since each part checks the next. Loads the state and compares its
- * hash. Increases the boot number durably. A damaged state can be rebuilt from its flat file, from a complete log, or
- * by other members. Rejects with StorageError if the member must not start; then nothing was removed.
+ * hash. Increases the boot number durably. A corrupt state can be rebuilt from its startup cache, from a complete log,
+ * or by other members. Rejects with StorageError if the member must not start; then nothing was removed.
  *
  * @param goOn Called for each record. It ends the load by throwing a StorageError 'refused'.
  */
@@ -62,7 +62,7 @@ export async function recover(
   else if (index > lastIndex) text = `ends at index ${index}, what is left of the log at ${lastIndex}`;
   if (opened.problem === undefined && text === undefined) {
     const { directory, rebuilt, state, threads, unchecked } = opened;
-    // The store is verified and fits the log. After a load from the flat file, `checkFlat` does this.
+    // The store is verified and fits the log. After a load from the startup cache, `checkFlat` does this.
     if (unchecked === undefined) await directory.store.removeFlat?.();
     return { directory, state, consensus: found, lost: undefined, rebuilt, threads, unchecked };
   }
@@ -108,14 +108,14 @@ async function openOrRebuild(
     return { ...opened, rebuildFailure: error instanceof Error ? error.message : String(error) };
   }
   await opened.directory?.close();
-  const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. The state was rebuilt from the flat file`;
+  const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. The state was rebuilt from the startup cache`;
   return { ...(await openState(storage, createState, goOn)), rebuilt };
 }
 
 function unrepairable(problem: StorageError, rebuildFailure: string | undefined): StorageError {
   const sentences = [
     problem.message.replace(`${problem.file}: `, ''),
-    ...(rebuildFailure === undefined ? [] : [`Rebuilding it from the flat file failed: ${rebuildFailure}`]),
+    ...(rebuildFailure === undefined ? [] : [`Rebuilding it from the startup cache failed: ${rebuildFailure}`]),
     'This is the only voter, and its log is not enough to rebuild the state. Nothing was removed',
     'Move the data directory aside, and run `rollcall snapshot restore BACKUP --config FILE`',
   ];
@@ -129,7 +129,7 @@ async function openState(storage: ServingStorage, createState: () => Registry, g
     const flat = await loadFlat(directory.store, createState, goOn);
     const ofThread = flat === undefined ? await loadInThread(directory.store, createState, goOn) : undefined;
     const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState, goOn));
-    // A damaged log may restart after this state, so a power loss must not undo the last flush.
+    // A corrupt log may restart after this state, so a power loss must not undo the last flush.
     if (directory.store.mark.index > 0) await directory.store.syncDirectory();
     const threads = ofThread === undefined ? 1 : 2;
     return { flushed: flushedIn(directory, false), directory, state, threads, unchecked: flat?.unchecked };
@@ -154,7 +154,7 @@ export async function closeRecovered({ directory }: Recovered, consensus: Consen
   for (const result of closed) if (result.status === 'rejected') throw result.reason;
 }
 
-/** As `loadRegistry`, but faster. Undefined: `loadRegistry` must do it, which also reports what is wrong. */
+/** A faster `loadRegistry`. Returns undefined to fall back to `loadRegistry`, which also reports any error. */
 async function loadInThread(
   store: StateStore,
   createState: () => Registry,

@@ -13,33 +13,33 @@ export const growthBounds = {
   servicesMax: 1_000_000,
 } as const;
 
-/** Refuses calls before the member serves. */
+/** The error for calls before the member serves. */
 export function forming(waitingFor: string): RollcallError {
   const what = waitingFor === '' ? 'the member is starting' : `the member is starting; it waits for ${waitingFor}`;
   return new RollcallError('NOT_SERVING', what, { retryAfterMs: 500 });
 }
 
-/** Refuses calls while the member stops. */
+/** The error for calls during shutdown. */
 export function stopping(): RollcallError {
   return new RollcallError('NOT_SERVING', 'the member is stopping; ask another', { retryAfterMs: 100 });
 }
 
-/** Refuses calls after the cluster has removed the member. */
+/** The error for calls after the cluster has removed the member. */
 export function removed(): RollcallError {
   return new RollcallError('NOT_SERVING', 'this member was removed from its cluster; ask another', {
     retryAfterMs: 50,
   });
 }
 
-/** Refuses calls while the member waits for lost data. */
+/** The error for calls while the member recovers lost data. */
 export function restoring(waitingFor: string): RollcallError {
   const message = `this member waits for ${waitingFor}; ask another member`;
   return new RollcallError('NOT_SERVING', message, { retryAfterMs: 500 });
 }
 
-/** Refuses calls to a fenced member. */
+/** The error for calls to a fenced member. */
 export function fenced(): RollcallError {
-  return new RollcallError('MEMBER_FENCED', 'this member found its state outside the majority; ask another member', {
+  return new RollcallError('MEMBER_FENCED', 'the state of this member differs from the majority; use another member', {
     retryAfterMs: 1_000,
   });
 }
@@ -82,17 +82,17 @@ export function refuseGrowth(command: Command, state: Registry, bytesMax: number
   );
 }
 
-/** Throws if the command would need room on disks that are nearly full. */
+/** Throws if the command needs space on disks that are nearly full. */
 export function refuseOnFullDisk(command: Command, state: Registry, members: readonly FullMember[]): void {
   const { body } = command;
   if (!mayGrow(command)) return;
-  // Drains and routes are few, and keep callers away from what does not work.
+  // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
   if (isOfTraffic || (body.kind === 'change-table' && onlyRemoves(body, state))) return;
   const each = members.map(({ memberId, freeBytes }) => `${memberId} has ${Math.floor(freeBytes / 1024 / 1024)} MiB`);
   throw full(
     `too few members have free space on their disks: ${each.join(', ')}; free space there, or enlarge the disks. ` +
-      'Until then, the cluster takes only what needs no room, such as deregistrations',
+      'Until then, the cluster accepts only writes that need no space, such as deregistrations',
   );
 }
 
@@ -111,7 +111,7 @@ function full(message: string): RollcallError {
   return new RollcallError('OVERLOADED', message, { retryAfterMs: 5_000 });
 }
 
-/** Refuses writes while no majority agrees on the state. */
+/** The error for writes while no majority agrees on the state. */
 export function split(): RollcallError {
   return new RollcallError('MEMBER_FENCED', 'no majority of members agrees on the state; writes are stopped', {
     retryAfterMs: 5_000,

@@ -18,7 +18,7 @@ export interface StatusSources extends Pick<ReplicaStatus, 'awaitedMembers' | 'b
   readonly serving: Serving | undefined;
   readonly recovered: Recovered | undefined;
   readonly consensus: ConsensusStatus;
-  /** As it was measured before the member served. */
+  /** The free disk space measured at startup. */
   readonly diskFreeBytes: number;
   readonly uptimeMs: number;
 }

@@ -9,7 +9,7 @@ import type { StateDirectory } from '../storage/state/state-store.ts';
 
 /** What the log needs to know about the flushed state to check its own end. */
 export interface FlushedState {
-  /** Entries up to here were acknowledged, so a damaged one is not just an interrupted write. */
+  /** Entries up to here were acknowledged, so a corrupt one is not just an interrupted write. */
   readonly index: number;
   readonly prefixHash: string;
   /** The state itself is lost. Index and hash say how far it had come, if that is known. */
@@ -20,16 +20,16 @@ export interface FlushedState {
 
 export interface LogOpening {
   readonly state: FlushedState;
-  /** Whether other members have the entries that a damaged log has lost. */
+  /** Whether other members have the entries that a corrupt log has lost. */
   readonly mayRepair: (membership: MembershipRecord) => boolean;
-  /** A write has failed: the member must end. */
+  /** A write has failed: the member must exit. */
   readonly onFailure: (error: unknown) => void;
 }
 
 export interface OpenedLog {
   readonly log: EntryLog;
   readonly recovered: RecoveredLog;
-  /** Describes the damage if acknowledged entries at the end may be missing. Undefined: the log is intact. */
+  /** Describes the corruption if acknowledged entries at the end may be missing. Undefined: the log is intact. */
   readonly damage: string | undefined;
   /** Call it once the log has durably recovered all entries. */
   readonly endRepair: () => Promise<void>;
@@ -50,7 +50,7 @@ export type ServingStorage = Pick<
  */
 export interface ReplicaStorage {
   readonly identity: IdentityFile;
-  /** A note that the state of this member differed from that of the majority. */
+  /** A marker file, present if this member's state differed from the majority's. */
   readonly fence: DiskNote;
   /** The cluster whose state this directory was restored from. */
   readonly replaces: Pick<DiskNote, 'read'>;
@@ -60,9 +60,9 @@ export interface ReplicaStorage {
   /** Creates an empty log, hard state and state for a new cluster. Does nothing if they exist and are empty. */
   create(membership: MembershipRecord): Promise<void>;
   openHardState(): Promise<HardStateFile>;
-  /** @param damaged Replaces a damaged state by an empty one. Default: rejects, and changes nothing. */
+  /** @param damaged Replaces a corrupt state by an empty one. Default: rejects, and changes nothing. */
   openState(damaged?: 'start-over'): Promise<StateDirectory>;
-  /** Replaces a corrupt or outdated state by the content of its flat file: see storage/state-rebuild.ts. */
+  /** Replaces a corrupt or outdated state by the content of its startup cache: see storage/state-rebuild.ts. */
   rebuildState(stored: StoredState): Promise<boolean>;
   /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */
   readAhead(): Promise<void>;

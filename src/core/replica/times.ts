@@ -24,7 +24,7 @@ export function replicaTimes(
     electionTicksMin,
     electionTicksMax,
     electionTimeoutMs: tickMs * electionTicksMax,
-    // One tick less, since a call may arrive just before a tick, and its answer leaves after another.
+    // One tick less, since a call may arrive just before a tick, and its response leaves after another.
     callTimeoutTicks: electionTicksMax * 2 - 1,
     stallMs: (tickMs * electionTicksMin) / 2,
   };

@@ -44,7 +44,7 @@ export interface ReplicaStatus {
   readonly levels: LevelRange;
   readonly fenced: boolean;
   readonly diskFreeBytes: number;
-  /** This member leads, and refuses writes that need room: too few members have it on their disks. */
+  /** This leader rejects writes that need disk space, because too few members have any. */
   readonly writesLimited: boolean;
   /** Voters that have not joined since the cluster was restored or recovered on this member. */
   readonly awaitedMembers: readonly string[];
@@ -65,7 +65,7 @@ export interface AppliedTurn extends WatchTurn {
 
 /** A part of a backup file, at most 256 KiB. */
 export interface BackupPart {
-  /** About how long the file gets, in the first part; 0 in the others. */
+  /** The estimated file size in the first part; 0 in the others. */
   readonly expectedBytes: number;
   readonly data: Uint8Array;
 }
@@ -86,7 +86,7 @@ export interface Replica {
   /**
    * Proposes a command, through the leader if that is another member. Resolves with the result of `apply`.
    *
-   * @param deadlineMs On the monotonic clock. If the command is not proposed by then, it is refused with NOT_PROPOSED,
+   * @param deadlineMs On the monotonic clock. If the command is not proposed by then, it is rejected with NOT_PROPOSED,
    * also at the leader. Default: only the replica's own deadline.
    */
   execute(command: Command, deadlineMs?: number): Promise<CommandResult>;
@@ -98,19 +98,19 @@ export interface Replica {
    */
   leaseAgeMs(leaseId: number): number | undefined;
   /**
-   * Asks the same part of a member, which may be this one. Resolves with undefined if there is no answer in time. Never
+   * Queries the handler of a topic on a member, which may be this one. Resolves with undefined on timeout. Never
    * rejects.
    */
   ask(member: MemberId, topic: QuestionTopic, question: Uint8Array): Promise<Uint8Array | undefined>;
   /**
-   * Sets the handler of a topic on this member. If it throws a RollcallError or WireError, the caller gets no answer.
+   * Sets the handler of a topic on this member. If it throws a RollcallError or WireError, the caller gets no response.
    */
   onQuestion(topic: QuestionTopic, answer: Answerer): void;
   /** Resolves once this member has applied everything that any member had acknowledged before the call. */
   readBarrier(): Promise<void>;
   /** Resolves once `revision` is applied. Rejects with MEMBER_BEHIND after one election timeout. */
   waitForRevision(revision: number): Promise<void>;
-  /** How old a stale answer may be, ms; `unknownAgeMs` if this member has not heard a leader since its start. */
+  /** How old a stale response may be, ms; `unknownAgeMs` if this member has not heard a leader since its start. */
   ageMs(): number;
   /**
    * Throws NOT_SERVING or MEMBER_FENCED if this member must not answer, not even stale reads. The other calls check
@@ -118,10 +118,10 @@ export interface Replica {
    */
   assertServing(): void;
   /**
-   * A backup of everything acknowledged before the call, read beside the writes. A stale one needs no leader, and has
-   * only what this member has applied.
+   * Streams a backup of everything acknowledged before the call, without blocking writes. A stale backup needs no
+   * leader, and has only what this member has applied.
    *
-   * @param version Of this program.
+   * @param version The Rollcall version.
    */
   backup(version: string, isStale?: boolean): AsyncGenerator<BackupPart, void, undefined>;
   /** Called after each turn that applied entries, even if they have no events. */

@@ -173,8 +173,8 @@ describe('a member of an older version than the cluster writes', () => {
     await cluster.run(1_000);
     const problem = 'the cluster writes feature level 2, its version supports level 1 alone';
     expect(endOf(cluster, 'd')).toBe(
-      'refused identity: the cluster does not take member d in: ' +
-        `member d cannot be fed: ${problem}: start a newer version, that of the other members`,
+      'refused identity: the cluster refused to add member d: ' +
+        `member d cannot join: ${problem}: start a newer version, that of the other members`,
     );
     expect(
       cluster

@@ -97,7 +97,7 @@ describe('a member that forms a cluster', () => {
     expect(forming.waiting).toEqual([
       'an answer from b (b:1: silent), c (c:1: silent)',
       'an answer from c (c:1: silent)',
-      'c to form the cluster with this member: started to join a running cluster, it never forms one',
+      'c to form the cluster with this member: it is joining a running cluster instead',
     ]);
     expect(forming.written).toEqual([]);
     forming.says.set('b', formStateOf(empty('b'), undefined, supportedLevels));

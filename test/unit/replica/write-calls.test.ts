@@ -201,7 +201,7 @@ describe('WriteCalls', () => {
   });
 
   it('never says that such a write has no effect once a leader was lost with it', () => {
-    const overloaded = new RollcallError('OVERLOADED', 'too many writes wait', { retryAfterMs: 50 });
+    const overloaded = new RollcallError('OVERLOADED', 'too many pending writes', { retryAfterMs: 50 });
     const ends: { readonly [How in string]: () => void } = {
       'no leader comes': () => calls.tick(timeoutTicks),
       'its caller has gone': () => {

@@ -35,7 +35,7 @@ export class ClusterLevel {
       this.#known = level;
       observer.event({ kind: 'feature-level', level });
     }
-    // A leader only knows the present level once an entry of its own term is committed.
+    // A leader only knows the current level once an entry of its own term is committed.
     if (!soft().ownTermCommitted || nowTick < this.#nextTick) return;
     this.#nextTick = nowTick + everyTicks;
     if (level < levels().max) consensus.raiseLevel(level);

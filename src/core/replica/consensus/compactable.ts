@@ -3,8 +3,8 @@ import type { RaftCore } from '../../raft/raft-core.ts';
 const pieceEntries = 4_096;
 
 /**
- * Returns the greatest index up to `upto` that leaves at least `share` (0 to 1) of the kept bytes after it; 0 if there
- * is none.
+ * Returns the greatest index up to `upto` that leaves at least `share` (0 to 1) of the retained bytes after it; 0 if
+ * there is none.
  */
 export function compactableIndex(core: RaftCore, share: number, upto: number): number {
   const { base, lastIndex, keptBytes } = core.status();

@@ -21,13 +21,13 @@ export interface ConsensusHostOptions {
   readonly endpoint: Endpoint;
   /** The consensus side on this thread. */
   readonly consensus: ConsensusPort;
-  /** A leader gives up after so many ticks without a sign of the serving side: its clients would wait for ever. */
+  /** A leader steps down if the serving side is silent for this many ticks, or its clients would wait forever. */
   readonly servingSilenceTicksMax: number;
 }
 
 /**
- * Ticks between two status messages while nothing is committed. These are the only messages between idle threads. They
- * must be frequent, since some orders wait only a few ticks for other members to be heard.
+ * Ticks between status messages while nothing is committed. These are the only messages between idle threads. They must
+ * be frequent, since some admin operations wait only a few ticks to hear from other members.
  */
 const statusTicks = 2;
 
@@ -121,9 +121,7 @@ export class ConsensusHost {
     this.#link.tell(() => ({ kind: 'tick', stalled }));
   }
 
-  /**
-   * Call it before any message about entries: the serving side must never take an entry for durable that no longer is.
-   */
+  /** Call it before any message about entries, so that the serving side never treats a replaced entry as durable. */
   #tellFacts(): void {
     const { durableIndex, keptBytes } = this.#consensus;
     if (durableIndex === this.#toldDurableIndex && keptBytes === this.#toldKeptBytes) return;
@@ -154,7 +152,7 @@ export class ConsensusHost {
       case 'forward': {
         const { to, boot } = tell;
         if (consensus.forward(to, boot, unpackForwarded(tell.forwarded, bytes))) return;
-        // Lost answers need no report: the peer asks again, or the question was from an earlier start.
+        // A lost response needs no report: the peer retries, or the request came from an earlier boot.
         if (tell.forwarded.some(({ answer }) => !answer)) this.#link.tell(() => ({ kind: 'onUnsent', args: [to] }));
         return;
       }

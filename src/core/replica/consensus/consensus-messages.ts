@@ -9,7 +9,7 @@ import type { PlainError } from './plain-error.ts';
 type Packed<T, Key extends keyof T> = Omit<T, Key> & Readonly<Record<Key, ByteRange>>;
 type PackedEntry = Packed<Entry, 'data'>;
 type PackedForwarded = Packed<Forwarded, 'body'>;
-/** Without what is empty, since the receiver pays for each property. */
+/** A turn with its empty fields omitted, since each property costs time to receive. */
 type PackedTurn = { -readonly [Key in Exclude<keyof ConsensusTurn, 'committed'>]?: ConsensusTurn[Key] } & {
   commit: number;
   committed?: readonly PackedEntry[];
@@ -20,12 +20,12 @@ export const beatTicks = 10;
 
 type Arguments<Method> = Method extends (...args: infer Args) => unknown ? Args : never;
 
-/** Calls of these methods, to be carried out on the other thread as they are. */
+/** A call of one of these methods, to be executed unchanged on the other thread. */
 type Calls<T, Method extends keyof T> = {
   readonly [Name in Method]: { readonly kind: Name; readonly args: Arguments<T[Name]> };
 }[Method];
 
-/** Methods of the consensus side with an answer. */
+/** Methods of the consensus side that return a result. */
 export type AskedMethod =
   | 'listen'
   | 'askForm'
@@ -43,7 +43,7 @@ export type AskedMethod =
   | 'close'
   | 'stop';
 
-/** To the consensus side, with an answer. */
+/** A request to the consensus side. */
 export type ConsensusAsk =
   | Calls<ConsensusPort, AskedMethod>
   | {
@@ -54,10 +54,10 @@ export type ConsensusAsk =
       readonly source: number;
     };
 
-/** Methods of the consensus side without an answer. */
+/** Methods of the consensus side that return nothing. */
 export type ToldMethod = 'setFormState' | 'start' | 'readIndex' | 'setEligible' | 'raiseLevel' | 'reportSnapshot';
 
-/** To the consensus side, without an answer. */
+/** A one-way notification to the consensus side. */
 export type ConsensusTell =
   | Calls<ConsensusPort, ToldMethod | 'reportApplied' | 'halt'>
   | { readonly kind: 'propose'; readonly id: number; readonly data: ByteRange }
@@ -70,19 +70,19 @@ export type ConsensusTell =
   /** The serving side is running: it processes ticks. */
   | { readonly kind: 'beat' };
 
-/** To the serving side, with an answer. */
+/** A request to the serving side. */
 export type ServingAsk =
   | Calls<ConsensusEvents, 'activateSnapshot'>
   | { readonly kind: 'snapshot'; readonly incoming: Omit<IncomingSnapshot, 'body'>; readonly source: number };
 
-/** Events that the serving side gets as they are. */
+/** Events that are passed to the serving side unchanged. */
 export type ToldEvent = 'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'onSuspected' | 'onRemoved';
 
-/** To the serving side, without an answer. */
+/** A one-way notification to the serving side. */
 export type ServingTell =
   | Calls<ConsensusEvents, ToldEvent | 'onSnapshotDurable' | 'onUnsent' | 'onLate'>
   | { readonly kind: 'facts'; readonly durableIndex: number; readonly keptBytes: number }
-  /** A ConsensusStatus as JSON: most are replaced before anybody asks, and a text costs little to receive. */
+  /** A ConsensusStatus as JSON: most are superseded before they are read, and a string is cheap to receive. */
   | { readonly kind: 'status'; readonly json: string; readonly connected: readonly MemberId[] }
   | { readonly kind: 'turn'; readonly turn: PackedTurn }
   | { readonly kind: 'tick'; readonly stalled: boolean }
@@ -95,7 +95,7 @@ export type ServingTell =
   | { readonly kind: 'disk-write'; readonly path: string; readonly bytes: number; readonly ms: number }
   | { readonly kind: 'fatal'; readonly error: PlainError };
 
-/** Carries out a call of the other thread. */
+/** Executes a call from the other thread. */
 export function carryOut<T>(target: T, call: { readonly kind: keyof T; readonly args: readonly unknown[] }): unknown {
   return Reflect.apply(target[call.kind] as (...args: unknown[]) => unknown, target, call.args);
 }

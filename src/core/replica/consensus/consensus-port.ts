@@ -17,11 +17,11 @@ import type { ConsensusTurn } from './consensus-turn.ts';
 import type { FlushedState } from '../storage.ts';
 import type { LateKind } from './lateness.ts';
 
-/** What the consensus side has found on its disk. */
+/** The state that the consensus side recovered from disk. */
 export interface RecoveredConsensus {
   /** Increased for this start, and durable. */
   readonly boot: number;
-  /** From the newest entry that has a membership, committed or not. */
+  /** The latest membership in the log, committed or not. */
   readonly membership: MembershipRecord;
   readonly entries: number;
   /** The recovered log begins after `baseIndex`. */
@@ -71,20 +71,20 @@ export interface ConsensusEvents {
   activateSnapshot(base: LogBase): Promise<MembershipRecord>;
   /** Both the state and the log have durably reached this base. */
   onSnapshotDurable(base: LogBase): void;
-  /** `boot`: of the sender. */
+  /** `boot` is the sender's boot number. */
   onForwarded(from: MemberId, boot: number, forwarded: readonly Forwarded[]): void;
   onConnected(peer: MemberId): void;
   onUnreachable(peer: MemberId, reason: string): void;
   /** The leader of this term seems to be gone. */
   onSuspected(leader: MemberId, term: number): void;
-  /** A peer reports that the cluster has removed this member for good. */
+  /** A peer reports that the cluster has removed this member permanently. */
   onRemoved(by: MemberId, text: string): void;
-  /** `forward` could not reach this peer, so its questions get no answer. */
+  /** `forward` could not reach this peer, so requests to it get no response. */
   onUnsent(peer: MemberId): void;
   onSnapshot(incoming: IncomingSnapshot): Promise<number>;
   /** For metrics: how late something was, ms. */
   onLate(kind: LateKind, ms: number): void;
-  /** An invariant is broken or a write has failed: the member must end. */
+  /** An invariant is broken or a write has failed: the member must exit. */
   onFatal(error: unknown): void;
 }
 
@@ -97,11 +97,11 @@ export interface ConsensusEvents {
  * `close` and `stop` at the end. Do not change bytes after passing them.
  */
 export interface ConsensusPort {
-  /** Sets the receiver of all events. First, and once. */
+  /** Sets the receiver of all events. Call it first, and only once. */
   attach(events: ConsensusEvents): void;
   /** Listens for peers. Resolves with the port. */
   listen(): Promise<number>;
-  /** Sets what this member answers to members that form a cluster. Call it before `listen`, and after each change. */
+  /** Sets this member's response to cluster bootstrap requests. Call it before `listen`, and after each change. */
   setFormState(state: FormState): void;
   /** Asks the member at this address for its form state. Rejects with RollcallError UNAVAILABLE. */
   askForm(address: string, own: FormState, timeoutMs: number): Promise<FormState>;
@@ -114,12 +114,12 @@ export interface ConsensusPort {
    */
   recover(memberId: MemberId, state: FlushedState): Promise<RecoveredConsensus>;
   start(start: ConsensusStart): void;
-  /** The damaged log has durably recovered everything that was acknowledged, so this member votes again. */
+  /** The corrupt log has durably recovered everything that was acknowledged, so this member votes again. */
   endRepair(): Promise<void>;
 
-  /** `ConsensusTurn.proposed` answers with the same id, in order. */
+  /** The outcome arrives in `ConsensusTurn.proposed` with the same id, in order. */
   propose(id: number, data: Uint8Array): void;
-  /** `confirmedReads` or `voidedReads` answers. */
+  /** The result arrives in `confirmedReads` or `voidedReads`. */
   readIndex(context: ReadContext): void;
   reportApplied(index: number): void;
   /** Leader: proposes these changes. `ConsensusTurn.membership` reports the outcome. */
@@ -139,7 +139,7 @@ export interface ConsensusPort {
   /** With false, this member neither leads nor campaigns. Used for fenced members. */
   setEligible(eligible: boolean): void;
   /**
-   * Sends requests or answers to the serving side of a peer. Returns false if they are not sent. `onUnreachable`
+   * Sends requests or responses to the serving side of a peer. Returns false if they are not sent. `onUnreachable`
    * reports later losses.
    *
    * @param boot Send only to this start of the peer; 0: to any.

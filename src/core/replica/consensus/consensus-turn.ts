@@ -10,7 +10,7 @@ import type {
   TransferEnd,
 } from '../../raft/types.ts';
 
-/** The outcome of one proposal: its place in the log, or why it was refused. */
+/** The outcome of one proposal: its place in the log, or why it was rejected. */
 export interface ProposalOutcome {
   readonly id: number;
   readonly result: ProposeResult;
@@ -18,12 +18,12 @@ export interface ProposalOutcome {
 
 /** The members of the cluster, from the log of this member. */
 export interface MembershipNews {
-  /** From the newest entry with a membership, committed or not. */
+  /** The effective membership: the latest in the log, committed or not. */
   readonly inForce: Membership;
   readonly committed: Membership;
   /** The index of the committed membership if no newer one is in force; otherwise 0. */
   readonly committedIndex: number;
-  /** The order that led to the present membership, if known. */
+  /** Who requested the current membership, if known. */
   readonly cause: MembershipCause | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface ConsensusTurn {
   readonly transfersEnded: readonly TransferEnd[];
 }
 
-/** Whether the turn only says where proposals stand in the log. Nobody needs that before they are committed. */
+/** Whether the turn only reports accepted proposals. That can wait until they are committed. */
 export function onlyAccepts(turn: ConsensusTurn): boolean {
   const { committed, confirmedReads, snapshotsWanted, transfersEnded, voidedReads } = turn;
   return (

@@ -13,14 +13,14 @@ import type { Persister } from './persister.ts';
 import { SlowDisk } from './slow-disk.ts';
 import { Ticker } from './ticker.ts';
 
-/** After leaving because of a slow disk, a leader waits for so many election timeouts before it does so again. */
+/** Election timeouts between two leadership transfers caused by a slow disk. */
 const slowDiskRests = 10;
 
 export interface ConsensusListener {
   onTurn(turn: ConsensusTurn): void;
   /**
-   * Called after each tick. `stalled`: the event loop has paused for more than half an election timeout, so earlier
-   * rounds are void.
+   * Called after each tick. `stalled`: the event loop paused for more than half an election timeout, so earlier read
+   * rounds are aborted.
    */
   onTick(stalled: boolean): void;
   /** A snapshot with this base replaces the persisted state: load it again. Called before the next turn. */
@@ -29,7 +29,7 @@ export interface ConsensusListener {
   onMembership(news: MembershipNews): void;
   /** For metrics: how late something was, ms. */
   onLate(kind: LateKind, ms: number): void;
-  /** An invariant is broken or a write has failed: the member must end. */
+  /** An invariant is broken or a write has failed: the member must exit. */
   onFatal(error: unknown): void;
 }
 
@@ -66,7 +66,7 @@ export class Consensus {
   #offered: OfferedSnapshot | undefined;
   #stopped = false;
   #commitTold = 0;
-  /** Peers that could not be sent something in this turn. */
+  /** Peers to which a send failed in this turn. */
   readonly #unsent = new Set<MemberId>();
   #inTurn = false;
   /** The index of the last feature level that this leader has proposed. It may still be committed. */
@@ -101,13 +101,13 @@ export class Consensus {
     this.#schedule();
   }
 
-  /** `ConsensusTurn.proposed` answers with the same id, in order. */
+  /** The outcome arrives in `ConsensusTurn.proposed` with the same id, in order. */
   propose(id: number, data: Uint8Array): void {
     this.#proposals.push({ id, data });
     this.#schedule();
   }
 
-  /** `confirmedReads` or `voidedReads` answers. */
+  /** The result arrives in `confirmedReads` or `voidedReads`. */
   readIndex(context: ReadContext): void {
     this.#reads.push(context);
     this.#schedule();

@@ -13,7 +13,7 @@ const jitterMsMax = 5;
 const probeAgainMs = 40;
 /** Delay if the port refuses but a stream still seems to be open, ms. */
 const otherStreamMs = 5;
-/** After so many probes, the election timeout decides. */
+/** After this many probes, the election timeout decides. */
 const probesMax = 12;
 /** Delay before a refused pre-vote is requested again, ms. The other member may not have noticed the failure yet. */
 const retryMsMin = 20;
@@ -32,7 +32,7 @@ export interface FailoverOptions {
   readonly isConnected: (peer: MemberId) => boolean;
   /** '' if the leader is unknown. */
   readonly leader: () => MemberId;
-  /** The present voters, in code unit order. */
+  /** The current voters, in code unit order. */
   readonly voters: () => readonly MemberId[];
   /** See RaftCore.suspectLeader and retrySuspicion. */
   readonly suspect: (campaigns: boolean) => boolean;
@@ -47,7 +47,7 @@ export interface FailoverOptions {
 /**
  * Starts an election as soon as there is evidence that the leader is dead. The sockets of a killed process close within
  * milliseconds, long before an election timeout. A broken stream is not enough, since only the connection may have
- * failed. So the streams of the leader's present start must have ended, and its port must refuse a new connection. Then
+ * failed. So the streams of the leader's current start must have ended, and its port must refuse a new connection. Then
  * this member forgets the leader and requests pre-votes. Others grant them once they have noticed the same. If a leader
  * is only silent, the election timeout decides.
  */
@@ -61,7 +61,7 @@ export class Failover {
     this.#options = options;
   }
 
-  /** A stream from or to the present start of the peer has ended. */
+  /** A stream from or to the current start of the peer has ended. */
   streamEnded(peer: MemberId): void {
     if (this.#stopped || this.#probing || peer !== this.#options.leader()) return;
     this.#cancel();

@@ -30,7 +30,7 @@ import { Persister } from './persister.ts';
 import type { ConsensusStorage, FlushedState } from '../storage.ts';
 import type { ReplicaTimes } from '../times.ts';
 
-/** A removed member stays connected for so many heartbeats, so that earlier messages still reach it. */
+/** A removed member stays connected for this many heartbeats, so that earlier messages still reach it. */
 const farewellHeartbeats = 3;
 
 export interface LocalConsensusOptions {

@@ -13,7 +13,7 @@ export interface PeerListOptions {
   /** The peers of a member that does not know its cluster yet. Ignored later. */
   readonly sponsors: readonly PeerAddress[];
   readonly clock: Clock;
-  /** A removed member stays connected for so long, ms, so that it gets the answers to its requests. */
+  /** A removed member stays connected for this long, ms, so that it gets the responses to its requests. */
   readonly farewellMs: number;
   readonly setPeers: (peers: readonly PeerAddress[], removedIds: readonly MemberId[]) => void;
 }
@@ -41,7 +41,7 @@ export class PeerList {
 
   /**
    * Removed members stay peers until the change is committed, since it may be undone. They stay connected for a while
-   * after that. Later, their calls are refused because of the removal.
+   * after that. Later, their calls are rejected because of the removal.
    */
   changed({ inForce, committed }: MembershipNews): void {
     const peers = this.#peersOf(inForce === committed ? [inForce] : [inForce, committed]);
@@ -69,7 +69,7 @@ export class PeerList {
     const { memberId, sponsors } = this.#options;
     const peers = new Map<MemberId, PeerAddress>();
     for (const { id, directoryId, peerAddress } of memberships.flatMap(membersOf)) {
-      // The membership in force comes first.
+      // The effective membership comes first.
       if (id === memberId || peers.has(id)) continue;
       peers.set(id, { memberId: id, directoryId, address: this.#addressOf(id, peerAddress) });
     }

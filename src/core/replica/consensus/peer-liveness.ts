@@ -7,11 +7,11 @@ export interface PeerLivenessOptions {
   readonly nowMs: () => number;
   /** At most one tick old. */
   readonly peers: () => readonly PeerStatus[];
-  /** A member that is silent for so long does not count as alive. */
+  /** A member that is silent for this long does not count as alive. */
   readonly silentTicksMax: number;
 }
 
-/** Whether a peer was heard since the question began. */
+/** Whether a peer was heard since the liveness check began. */
 export type WasHeard = (id: MemberId) => boolean;
 
 interface Question {
@@ -23,9 +23,8 @@ interface Question {
 }
 
 /**
- * Proves that other members are alive now. Older evidence is not enough: a dead member counts as active for an election
- * timeout, and a new leader first takes all members for active. All members answer heartbeats, so a live one is heard
- * within one or two of them.
+ * Checks that other members are alive now. Older evidence is not enough: a dead member counts as active for an election
+ * timeout, and a new leader initially assumes that all are active. A live member responds within one or two heartbeats.
  */
 export class PeerLiveness {
   readonly #options: PeerLivenessOptions;
@@ -55,7 +54,7 @@ export class PeerLiveness {
     });
   }
 
-  /** Ends all open questions with an error. */
+  /** Rejects all pending checks. */
   end(error: RollcallError): void {
     for (const { reject } of this.#questions.splice(0)) reject(error);
   }

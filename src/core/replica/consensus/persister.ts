@@ -86,7 +86,7 @@ export class Persister {
         const membership = await this.#options.activateSnapshot(step.snapshot);
         assert(isDeepStrictEqual(membership, step.snapshotMembership), () => {
           const both = [membership, step.snapshotMembership].map((one) => JSON.stringify(one)).join(' and ');
-          return `the snapshot at ${step.snapshot?.index} and the core name other members: ${both}`;
+          return `the snapshot at ${step.snapshot?.index} and the core disagree on the membership: ${both}`;
         });
         await this.#options.log.restart(step.snapshot, membership);
         this.#options.onSnapshotDurable(step.snapshot);

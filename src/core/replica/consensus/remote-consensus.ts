@@ -64,7 +64,7 @@ export class RemoteConsensus implements ConsensusPort {
   readonly #link: ThreadLink<ConsensusAsk, ConsensusTell, ServingAsk, ServingTell>;
   readonly #gate: TickGate;
   #events: ConsensusEvents | undefined;
-  /** JSON until somebody asks for it. */
+  /** Kept as JSON, and parsed on first use. */
   #status: ConsensusStatus | string = { core: undefined, logBytes: 0, peers: [] };
   #statusMs = 0;
   readonly #connected = new Set<MemberId>();
@@ -136,7 +136,7 @@ export class RemoteConsensus implements ConsensusPort {
     try {
       return (await this.#link.ask({ kind: 'send-snapshot', to, term, base, source })) as number;
     } finally {
-      // The other thread may have refused it without reading.
+      // The other thread may have rejected it without reading.
       this.#link.withdraw(source);
     }
   }
@@ -176,20 +176,20 @@ export class RemoteConsensus implements ConsensusPort {
       await Promise.race([stopped, late]);
     } finally {
       timer?.cancel();
-      // Open questions end with the link.
+      // Closing the link rejects pending requests.
       stopped.catch(() => undefined);
       this.#link.close();
       await this.#options.onStopped();
     }
   }
 
-  /** A method that the other thread carries out, and answers. */
+  /** Creates a proxy method that runs on the other thread and returns its result. */
   #asking<Method extends AskedMethod>(kind: Method): ConsensusPort[Method] {
     const ask = (...args: readonly unknown[]): Promise<unknown> => this.#link.ask({ kind, args } as ConsensusAsk);
     return ask as ConsensusPort[Method];
   }
 
-  /** The same without an answer. */
+  /** Creates a one-way proxy method. */
   #telling<Method extends ToldMethod>(kind: Method): ConsensusPort[Method] {
     const tell = (...args: readonly unknown[]): void => this.#link.tell(() => ({ kind, args }) as ConsensusTell);
     return tell as ConsensusPort[Method];

@@ -24,9 +24,9 @@ export class SlowDisk {
   #quietTicks = 0;
 
   /**
-   * @param ticksMax The disk is slow if it is behind for so many ticks.
-   * @param restTicks After a report, nothing is reported for so many ticks. If all disks are slow, leadership must not
-   * keep moving.
+   * @param ticksMax The disk is slow if it is behind for this many ticks.
+   * @param restTicks After a report, nothing is reported for this many ticks. If all disks are slow, leadership must
+   * not keep moving.
    */
   constructor(ticksMax: number, restTicks: number) {
     this.#ticksMax = ticksMax;

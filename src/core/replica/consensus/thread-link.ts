@@ -6,7 +6,7 @@ import { fromPlainError, type PlainError, toPlainError } from './plain-error.ts'
 export interface Endpoint {
   /** The receiver owns the buffers afterwards. */
   post(message: unknown, transfer: readonly ArrayBuffer[]): void;
-  /** Messages arrive from now on, but never during a call of `post`. Once. */
+  /** Messages arrive from now on, but never during a call of `post`. Call it only once. */
   onMessage(listener: (message: unknown) => void): void;
   close(): void;
 }
@@ -16,7 +16,7 @@ type Packet<Ask, Tell> =
   | { readonly kind: 'ask'; readonly id: number; readonly ask: Ask }
   | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'failure'; readonly id: number; readonly error: PlainError }
-  /** Requests the next piece of an offered body. The answer is bytes, or undefined at the end. */
+  /** Requests the next piece of an offered body. The response is bytes, or undefined at the end. */
   | { readonly kind: 'pull'; readonly id: number; readonly source: number }
   | { readonly kind: 'drop'; readonly source: number };
 
@@ -37,8 +37,8 @@ interface Pending {
 }
 
 /**
- * Connects the two sides of a member on two threads. It carries one-way messages in one batch a turn, questions with
- * one answer each, and bodies that the receiver reads piece by piece. Everything stays in order.
+ * Connects the two sides of a member across threads. It carries notifications (one batch per turn), requests with
+ * responses, and streamed bodies, all in order.
  */
 export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
   readonly #options: ThreadLinkOptions<AskIn, TellIn>;
@@ -58,7 +58,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     });
   }
 
-  /** Sends a message at the end of the present microtask, together with others. */
+  /** Sends a message at the end of the current microtask, together with others. */
   tell(make: (bytes: ByteBatch) => TellOut): void {
     if (this.#closed) return;
     this.tellLater(make);
@@ -101,7 +101,10 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     this.#drop(source);
   }
 
-  /** Reads a body that the other side has offered. Once. If the reader stops early, the other side drops the body. */
+  /**
+   * Reads a body that the other side has offered. Call it only once. If the reader stops early, the other side drops
+   * the body.
+   */
   async *body(source: number): AsyncGenerator<Uint8Array, void, undefined> {
     let open = true;
     try {
@@ -116,7 +119,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     }
   }
 
-  /** Ends all communication. Open questions reject with `error`. */
+  /** Closes the link. Pending requests reject with `error`. */
   close(error: Error = new Error('the other thread is gone')): void {
     if (this.#closed) return;
     this.flush();

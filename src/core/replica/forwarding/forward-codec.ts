@@ -5,7 +5,7 @@ import { type QuestionTopic, questionTopics } from '../questions.ts';
 import type { RenewResult } from '../types.ts';
 
 export interface ForwardedCommand {
-  /** Encoded. */
+  /** The encoded command. */
   readonly command: Uint8Array;
   /** How long its caller still waits, in ms above 0; Infinity if unknown. Rounded down when sent. */
   readonly remainingMs: number;
@@ -18,13 +18,13 @@ export type ForwardRequest =
   | { readonly kind: 'renew'; readonly leaseIds: readonly number[] }
   /** Asks for the member's state hash at this applied index. */
   | { readonly kind: 'hash-query'; readonly index: number }
-  /** The hashes of several members at one index. Each receiver draws its own conclusion. No answer. */
+  /** The hashes of several members at one index. Each receiver draws its own conclusion. No response. */
   | { readonly kind: 'hash-verdict'; readonly index: number; readonly hashes: ReadonlyMap<string, string> }
-  /** An order of an operator for the leader: see order-codec.ts. */
+  /** An admin operation for the leader: see order-codec.ts. */
   | { readonly kind: 'order'; readonly order: Uint8Array }
-  /** The disk of the sender has lost its state, so the leader should send a snapshot. No answer. */
+  /** The disk of the sender has lost its state, so the leader should send a snapshot. No response. */
   | { readonly kind: 'state-wanted' }
-  /** From a part above the replica to the same part of another member. */
+  /** A query from a higher-level component to its counterpart on another member. */
   | { readonly kind: 'question'; readonly topic: QuestionTopic; readonly question: Uint8Array };
 
 export type ExecuteOutcome =
@@ -37,13 +37,13 @@ export type ForwardAnswer =
   /** '' if the member has not applied the index, or has forgotten the hash. */
   | { readonly kind: 'hash'; readonly hash: string }
   | { readonly kind: 'ordered'; readonly outcome: ExecuteOutcome }
-  /** Undefined: no part answers this question. */
+  /** Undefined if no handler responded to the query. */
   | { readonly kind: 'answered'; readonly answer: Uint8Array | undefined };
 
 const writer = new WireWriter();
 const renewStatuses = ['renewed', 'unknown', 'unavailable'] as const;
 
-/** The number of the only field is the kind. */
+/** The message has a single field, whose number identifies the kind. */
 export function encodeRequest(request: ForwardRequest): Uint8Array {
   writer.reset();
   switch (request.kind) {
@@ -167,7 +167,7 @@ export function decodeAnswer(bytes: Uint8Array): ForwardAnswer {
     case 4: {
       let outcome: ExecuteOutcome | undefined;
       while (body.next()) outcome = decodeOutcome(expectField(body, 1).message());
-      if (outcome === undefined) throw new WireError('an order without an outcome', body.offset);
+      if (outcome === undefined) throw new WireError('admin response without an outcome', body.offset);
       return { kind: 'ordered', outcome };
     }
     case 5: {
@@ -187,11 +187,11 @@ function decodeQuestion(body: WireReader): ForwardRequest {
     if (body.field === 1) topic = questionTopics[body.uint()];
     else question = expectField(body, 2).bytes();
   }
-  if (topic === undefined) throw new WireError('a question of an unknown topic', body.offset);
+  if (topic === undefined) throw new WireError('query with an unknown topic', body.offset);
   return { kind: 'question', topic, question };
 }
 
-/** A remaining time follows its command. */
+/** Each timeout field applies to the command before it. */
 function decodeCommands(body: WireReader): ForwardedCommand[] {
   const commands: ForwardedCommand[] = [];
   while (body.next()) {
@@ -251,8 +251,8 @@ function decodeFact(pair: WireReader): readonly [name: string, value: string] {
     if (pair.field === 1) name = pair.string();
     else value = expectField(pair, 2).string();
   }
-  // An object would not store it as a property of its own.
-  if (name === '__proto__') throw new WireError('a fact that cannot be', pair.offset);
+  // This name would set the prototype instead of an own property.
+  if (name === '__proto__') throw new WireError('invalid name in the error details', pair.offset);
   return [name, value];
 }
 

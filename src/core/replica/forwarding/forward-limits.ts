@@ -5,7 +5,7 @@ import type { Command } from '../../state-machine/types.ts';
 
 /** Forwarded messages share the peer link and its queue with Raft, so they stay below the limits of the transport. */
 export const forwardLimits = {
-  /** Of one request or response. */
+  /** Size limit of one request or response. */
   messageBytesMax: 7 * 1024 * 1024,
   /** Commands that a follower has forwarded, plus their possible results. Further large commands wait. */
   windowBytesMax: 16 * 1024 * 1024,

@@ -8,13 +8,10 @@ import type { ForwardAnswer, ForwardRequest } from './forward-codec.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import { forwardLimits } from './forward-limits.ts';
 
-/** Open questions of one member. */
+/** Limit on pending requests per member. */
 const pendingAsksMax = 65_536;
 
-/**
- * After a transfer, the former leader may still answer for so long. Only questions that must not be repeated wait for
- * it.
- */
+/** How long a former leader may still respond after a transfer. Only non-idempotent requests wait for it. */
 export const lateAnswerTicks = 2;
 
 interface Ask {
@@ -29,7 +26,7 @@ export interface ForwarderOptions {
   /** See ConsensusPort.forward. */
   readonly forward: ConsensusPort['forward'];
   readonly askTimeoutTicks: number;
-  /** Handles a request from a peer. Call `answer` at most once; some requests have no answer. */
+  /** Handles a request from a peer. Call `answer` at most once; some requests have no response. */
   readonly onRequest: (from: MemberId, request: ForwardRequest, answer: (answer: ForwardAnswer) => void) => void;
   /** A peer has sent invalid bytes. The member continues. */
   readonly onMalformed: (from: MemberId, error: WireError) => void;
@@ -37,14 +34,14 @@ export interface ForwarderOptions {
   readonly onFailed?: (peer: MemberId, error: unknown) => void;
 }
 
-/** Carries questions and answers between the serving sides of members. Each question is either answered or lost. */
+/** Carries requests and responses between the serving sides of members. Each request is answered or reported lost. */
 export class Forwarder {
   readonly #options: ForwarderOptions;
   readonly #asks = new Map<number, Ask>();
   readonly #deadlines: TickDeadlines<Ask>;
-  /** Questions to a former leader that must not be repeated. */
+  /** Non-idempotent requests to a former leader. */
   readonly #late = new TickDeadlines<Ask>(lateAnswerTicks);
-  /** The newest question of each peer, with the peer's boot. */
+  /** The latest request id from each peer, with the peer's boot. */
   readonly #heard = new Map<MemberId, { readonly boot: number; readonly id: number }>();
   #stopped = false;
   #lastLeader: MemberId = '';
@@ -57,11 +54,10 @@ export class Forwarder {
   }
 
   /**
-   * Asks a peer. Calls `onAnswer` once: with the answer, or with undefined if it is lost, although the question may
-   * have arrived. Returns false if nothing was sent; then `onAnswer` is never called.
+   * Sends a request to a peer. Calls `onAnswer` once: with the response, or with undefined if that is lost, although
+   * the request may have arrived. Returns false if nothing was sent; then `onAnswer` is never called.
    *
-   * @param isRepeatable The caller may also ask another member. So when the leader changes, the question counts as lost
-   * at once.
+   * @param isRepeatable The caller can retry at another member, so the request fails as soon as the leader changes.
    */
   ask(
     to: MemberId,
@@ -79,7 +75,7 @@ export class Forwarder {
     return true;
   }
 
-  /** Sends a request without an answer. It is lost silently if the peer is not connected. */
+  /** Sends a one-way request. It is dropped silently if the peer is not connected. */
   tell(to: MemberId, request: ForwardRequest): void {
     const id = this.#nextId++;
     const body = this.#encode(to, encodeRequest, request);
@@ -99,15 +95,15 @@ export class Forwarder {
     }
   }
 
-  /** The answers of this peer are lost. */
+  /** Fails all pending requests to this peer. */
   unreachable(peer: MemberId): void {
     for (const ask of this.#asks.values()) if (ask.to === peer) this.#settle(ask, undefined);
   }
 
   /**
-   * Another member leads; '' if unknown. The former leader will not answer any more, or has not carried out the
-   * request, so repeatable questions count as lost at once. Otherwise a hanging leader would keep their callers
-   * waiting. The other questions wait a little, since a leader that has transferred leadership still answers.
+   * Handles a leader change; '' if unknown. The former leader will not respond, or has not executed the request, so
+   * retryable requests fail at once. Otherwise a hung leader would block their callers. The others wait briefly, since
+   * a leader that has transferred leadership still responds.
    */
   leaderChanged(leader: MemberId): void {
     if (leader === '' || leader === this.#lastLeader) return;
@@ -119,7 +115,7 @@ export class Forwarder {
     this.#lastLeader = leader;
   }
 
-  /** The member stops, so all open questions are lost. */
+  /** Fails all pending requests at shutdown. */
   stop(): void {
     this.#stopped = true;
     for (const ask of this.#asks.values()) this.#settle(ask, undefined);
@@ -134,8 +130,8 @@ export class Forwarder {
 
   #asked(from: MemberId, boot: number, item: Forwarded): void {
     const heard = this.#heard.get(from);
-    // The ids of one start increase, and questions arrive in order. A repeated id was already processed. Without a
-    // request id, a write would take effect twice.
+    // Ids increase within a boot and requests arrive in order, so this is a duplicate. A write without a request id
+    // would take effect twice.
     if (heard !== undefined && (boot < heard.boot || (boot === heard.boot && item.id <= heard.id))) return;
     this.#heard.set(from, { boot, id: item.id });
     let answered = false;
@@ -144,8 +140,8 @@ export class Forwarder {
       answered = true;
       // Every kind of request treats an empty response as a lost one, without waiting for its timeout.
       const body = this.#encode(from, encodeAnswer, answer) ?? encodeAnswer({ kind: 'answered', answer: undefined });
-      // Ids begin again at each start, so the answer must only go to the start that has asked. A later start could take
-      // it for the answer to another question.
+      // Ids restart at each boot, so respond only to the boot that sent the request. A later boot could match the
+      // response to another request.
       this.#options.forward(from, boot, [{ id: item.id, answer: true, body }]);
     });
   }
@@ -163,7 +159,7 @@ export class Forwarder {
 
   #answered(from: MemberId, item: Forwarded): void {
     const ask = this.#asks.get(item.id);
-    // The answer is late, or for an earlier start of this member.
+    // The response is late, or for an earlier start of this member.
     if (ask === undefined || ask.settled || ask.to !== from) return;
     this.#settle(ask, decodeAnswer(item.body));
   }

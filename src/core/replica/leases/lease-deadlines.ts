@@ -10,18 +10,18 @@ export interface DueLease {
 
 const wheelTicks = 4_096;
 const shardCount = 64;
-/** So many consecutive ids share a shard. So the shards do not all grow in the same turn of the event loop. */
+/** This many consecutive ids share a shard, so that the shards do not all grow in the same event loop turn. */
 const shardIds = 2_048;
 const live = 1;
 const expiring = 2;
 
 /**
- * The deadlines of all leases at the leader, in ticks and only in memory: a new leader starts every lease in full. A
- * renewal writes one number. A timer wheel returns to each lease from time to time, and then moves it on or reports it
- * as due. A lease is LIVE, or EXPIRING while the entry that ends it is being committed.
+ * The deadlines of all leases at the leader, in ticks and only in memory: a new leader gives every lease its full TTL.
+ * A renewal writes one number. A timer wheel visits each lease periodically, and reschedules it or reports it as due. A
+ * lease is LIVE, or EXPIRING while the entry that ends it is being committed.
  *
- * No lease ends early: a tick is never shorter than its length, and a renewal between two ticks counts from the later
- * one.
+ * No lease expires early: a tick is never shorter than its nominal length, and a renewal between two ticks counts from
+ * the later one.
  */
 export class LeaseDeadlines {
   readonly #tickMs: number;
@@ -67,7 +67,7 @@ export class LeaseDeadlines {
     return nowTick + this.#lengths.get(slot) - this.#deadlines.get(slot);
   }
 
-  /** Starts a lease in full: on becoming leader, and on grant, attach and takeover. */
+  /** Gives a lease its full TTL: on becoming leader, and on grant, attach and takeover. */
   begin(lease: Pick<LeaseInfo, 'leaseId' | 'epoch' | 'ttlMs'>, nowTick: number): void {
     const slot = this.#slotOf(lease.leaseId) ?? this.#allocate(lease.leaseId);
     const wasLive = this.#states.get(slot) === live;

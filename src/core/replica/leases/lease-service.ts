@@ -12,24 +12,22 @@ import { type DueLease, LeaseDeadlines } from './lease-deadlines.ts';
 import type { RenewResult, WriteOutcome } from '../types.ts';
 
 export const leaseBounds = {
-  /** Leases that one tick lets expire. The others are due at the next tick. */
+  /** Limit on expiries per tick. The rest are due at the next tick. */
   expiriesPerTickMax: 1_000,
-  /** Open proposals of this service. Further leases wait to expire, so that there is room for clients' writes. */
+  /** Limit on proposals in flight. Further expiries wait, to leave capacity for client writes. */
   proposalsMax: 4_096,
   /** Leases that a new leader starts, and expiries that it proposes, in one turn of the event loop: about 1 ms. */
   leasesPerTurnMax: 2_000,
   expiriesPerTurnMax: 250,
-  /**
-   * A lease that lives for at least so many heartbeats is confirmed with the next one. That saves a round of its own.
-   */
+  /** Renewals piggyback on the next heartbeat if the TTL is at least this many heartbeats. That saves a read round. */
   patientHeartbeatsMin: 20,
-  /** So many renewals within one tick are worth a round of their own, as when all clients return after an outage. */
+  /** This many renewals within one tick are worth a round of their own, as when all clients return after an outage. */
   patientRenewalsMax: 256,
 } as const;
 
 /**
- * Lower ids were counted from 1, as in every cluster. Once, a cluster draws a random id of [this, 2^52), and counts
- * from there.
+ * Lower ids are counted from 1, so they collide between clusters. Each cluster picks one random id in [this, 2^52) and
+ * counts on from there.
  */
 const drawnIdMin = 2 ** 32;
 
@@ -38,10 +36,10 @@ export interface LeaseServiceOptions {
   readonly random: Random;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
-  /** If a renewal waits for the end of its lease for so long, the answer is 'unavailable'. */
+  /** If a renewal waits for the end of its lease for this long, the response is 'unavailable'. */
   readonly timeoutTicks: number;
   readonly state: () => Registry;
-  /** A linearizable read barrier, shared with reads. A patient one is confirmed with the next heartbeat. */
+  /** A linearizable read barrier, shared with reads. With `patient`, it piggybacks on the next heartbeat. */
   readonly barrier: (patient: boolean) => Promise<void>;
   /** Proposes a command of the member itself, after the waiting writes of clients. */
   readonly propose: (command: Command, onOutcome: (outcome: WriteOutcome) => void) => void;
@@ -85,7 +83,7 @@ export class LeaseService implements Duty {
   readonly #options: LeaseServiceOptions;
   #leadership: Leadership | undefined;
   #nowTick = 0;
-  /** Since the last tick, or the last round for renewals. */
+  /** Piggybacked renewals since the last tick or renewal round. */
   #patientRenewals = 0;
 
   constructor(options: LeaseServiceOptions) {
@@ -96,7 +94,7 @@ export class LeaseService implements Duty {
     return this.#leadership !== undefined;
   }
 
-  /** Starts every lease in full. */
+  /** Gives every lease its full TTL. */
   lead(term: number): void {
     const deadlines = new LeaseDeadlines(this.#options.tickMs, this.#nowTick);
     const leadership: Leadership = {
@@ -190,7 +188,7 @@ export class LeaseService implements Duty {
     return true;
   }
 
-  /** Draws ids that no other cluster has. So a lease or session is unknown if it reaches the wrong cluster. */
+  /** Randomizes the id range, so that a lease or session id sent to the wrong cluster is unknown there. */
   #raiseIds(leadership: Leadership): void {
     const { featureLevel, nextLeaseId } = this.#options.state();
     if (leadership.raisingIds || nextLeaseId >= drawnIdMin || !levelAllows(featureLevel, 'lease-ids-drawn')) return;
@@ -232,7 +230,7 @@ export class LeaseService implements Duty {
   }
 
   /**
-   * A short lease cannot wait for a heartbeat, or its client would take it for lost. Unknown leases need no
+   * A short lease cannot wait for a heartbeat, or its client would consider it lost. Unknown leases need no
    * confirmation.
    */
   #isPatient({ deadlines }: Leadership, leaseId: number): boolean {
@@ -287,10 +285,10 @@ export class LeaseService implements Duty {
     });
   }
 
-  /** Proposes as much as there is room for. Refused proposals are repeated at the next tick. */
+  /** Proposes up to the in-flight limit. Rejected proposals are retried at the next tick. */
   #reap(leadership: Leadership): void {
     if (leadership.toReap.size === 0) return;
-    // A copy, since an immediate refusal puts the id back into the set, and the loop would never end.
+    // A copy, since an immediate rejection puts the id back into the set, and the loop would never end.
     const leaseIds = Array.from(leadership.toReap);
     for (const leaseId of leaseIds) {
       if (leadership.underWay >= leaseBounds.proposalsMax) return;
@@ -346,7 +344,7 @@ export function unavailable(leaseIds: readonly number[]): RenewResult[] {
   return leaseIds.map((leaseId) => ({ leaseId, status: 'unavailable', ttlMs: 0 }));
 }
 
-/** Renews leases at the leader. Without a leader or its answer, they are 'unavailable'. */
+/** Renews leases at the leader. Without a leader or its response, they are 'unavailable'. */
 export function renewAt(
   leader: MemberId,
   leaseIds: readonly number[],

@@ -16,17 +16,17 @@ import type { Duty, DutyParts } from '../duty.ts';
 
 /** Locks and waiters that a new leader checks in one tick: about 2 ms. */
 const lookedAtMax = 1_000;
-/** Open commands. Further leases wait. */
+/** Limit on release commands in flight. Further leases wait. */
 const underWayMax = 64;
 
-/** What leases hold in one table. */
+/** Describes the resources that leases hold in one table. */
 export interface LeaseHoldings {
   readonly table: string;
   readonly reason: string;
-  /** Leases that hold something behind a place, and where to go on; undefined: there are no others. */
+  /** Lists the leases that hold something after a cursor. The next cursor is undefined at the end. */
   readonly leasesIn: typeof leasesWithLocks;
   readonly isHolding: (table: TableReader, leaseId: number) => boolean;
-  /** Takes from an ended lease what it has, or a part of it. */
+  /** Encodes a command that releases some or all of an ended lease's resources. */
   readonly releaseOf: (leaseId: number, term: number) => Uint8Array;
 }
 
@@ -39,7 +39,7 @@ export const heldLocks: LeaseHoldings = {
   releaseOf: (leaseId, term) => encodeLockCommand({ kind: 'release', leaseId, term }),
 };
 
-/** The keys of a session are released or deleted, as it has wished. */
+/** A session's keys are released or deleted, depending on its behavior setting. */
 export const heldKeys: LeaseHoldings = {
   table: configTableName,
   reason: 'the session has ended',

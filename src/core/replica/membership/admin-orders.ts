@@ -34,7 +34,7 @@ import { PeerLiveness } from '../consensus/peer-liveness.ts';
 import { recordedMembership } from './recorded-membership.ts';
 import { comebackOf, formerLives, formerVoterOf, hasRejoined } from './rejoining.ts';
 
-/** Orders that the leader carries out at the same time. Further ones are refused as OVERLOADED. */
+/** Limit on concurrent admin operations at the leader. Further ones are rejected as OVERLOADED. */
 export const ordersOpenMax = 64;
 
 export interface AdminOrdersOptions {
@@ -59,9 +59,9 @@ export interface AdminOrdersOptions {
     request: ForwardRequest,
     onAnswer: (answer: ForwardAnswer | undefined) => void,
   ) => boolean;
-  /** After this time, the outcome of an order is unknown. Also the pause before this member sends its address again. */
+  /** After this timeout an operation's outcome is unknown. Also the retry interval for announcing a new address. */
   readonly timeoutTicks: number;
-  /** A member that is silent for so long does not count as alive. */
+  /** A member that is silent for this long does not count as alive. */
   readonly silentTicksMax: number;
   readonly tickMs: number;
   readonly nowMs: () => number;
@@ -77,10 +77,7 @@ interface Waiter<T> {
   readonly reject: (error: RollcallError) => void;
 }
 
-/**
- * Carries out the orders of operators: changes of members, and transfers of leadership. Only the leader can do that, so
- * other members forward the orders to it.
- */
+/** Executes admin operations: membership changes and leadership transfers. Followers forward them to the leader. */
 export class AdminOrders implements ClusterAdmin {
   readonly #options: AdminOrdersOptions;
   readonly #level: ClusterLevel;
@@ -89,13 +86,13 @@ export class AdminOrders implements ClusterAdmin {
   #committed: Membership;
   #committedIndex = 0;
   #nowTick = 0;
-  /** Orders that this leader is carrying out. */
+  /** The number of operations in progress at this leader. */
   #open = 0;
   /** Until this tick, the leader is not asked again to record this member's address. */
   #moveTick = 0;
   /** Until this tick, the leader is not asked again for the former vote of this member. */
   #placeTick = 0;
-  /** Why that was refused last. */
+  /** Why the last request for the former vote was rejected. */
   #placeProblem = '';
   #stopped = false;
   #changes: (Waiter<RecordedMembership> & { readonly index: number })[] = [];
@@ -110,7 +107,7 @@ export class AdminOrders implements ClusterAdmin {
     this.#level = new ClusterLevel({ ...options, levels: () => formState().levels, everyTicks: timeoutTicks });
   }
 
-  /** The ids of the present voters. During a change, these are the old and the new ones. */
+  /** The ids of the current voters. During a change, these are the old and the new ones. */
   get voters(): readonly MemberId[] {
     const { voters, outgoing } = this.#inForce;
     return [...new Set([...voters, ...outgoing].map(({ id }) => id))];
@@ -143,7 +140,7 @@ export class AdminOrders implements ClusterAdmin {
     try {
       return Buffer.from(await this.#handOn({ kind: 'transfer', to })).toString();
     } catch (error) {
-      // This member may learn of the new leader before it gets the answer. The question then counts as lost.
+      // This member may learn of the new leader before the response arrives. The request then counts as lost.
       const { leader: now } = this.#options.soft();
       const isDone = now !== '' && now !== asked && (to === '' || now === to);
       if (error instanceof RollcallError && error.reason === 'OUTCOME_UNKNOWN' && isDone) return now;
@@ -151,7 +148,7 @@ export class AdminOrders implements ClusterAdmin {
     }
   }
 
-  /** Another member forwards an order. Throws WireError for invalid bytes. */
+  /** Handles an operation forwarded by another member. Throws WireError for invalid bytes. */
   handle(from: MemberId, bytes: Uint8Array, answer: (outcome: ExecuteOutcome) => void): void {
     const order = decodeOrder(bytes);
     this.#counted(() => this.#handled(from, order)).then(
@@ -218,10 +215,12 @@ export class AdminOrders implements ClusterAdmin {
     return false;
   }
 
-  /** Limits the number of orders, since they may wait for a member or the log. */
+  /** Limits concurrent operations, since they may wait for a member or the log. */
   async #counted<T>(carryOut: () => Promise<T>): Promise<T> {
     if (this.#open >= ordersOpenMax) {
-      throw new RollcallError('OVERLOADED', 'too many orders wait for their end', { retryAfterMs: 1_000 });
+      throw new RollcallError('OVERLOADED', 'too many pending cluster operations; retry later', {
+        retryAfterMs: 1_000,
+      });
     }
     this.#open += 1;
     try {
@@ -232,7 +231,7 @@ export class AdminOrders implements ClusterAdmin {
   }
 
   async #handled(from: MemberId, order: HandedOrder): Promise<Uint8Array> {
-    if (!this.#leads) throw new RollcallError('NOT_PROPOSED', 'the leader changed; order again', { retryAfterMs: 200 });
+    if (!this.#leads) throw new RollcallError('NOT_PROPOSED', 'the leader changed; try again', { retryAfterMs: 200 });
     switch (order.kind) {
       case 'membership':
         return encodeMembershipAnswer(await this.#change(order));
@@ -249,7 +248,7 @@ export class AdminOrders implements ClusterAdmin {
     const { leader } = this.#options.soft();
     return new Promise((resolve, reject) => {
       const noLeader = (): RollcallError =>
-        new RollcallError('NO_LEADER', 'no leader is known that could do it', { retryAfterMs: 200 });
+        new RollcallError('NO_LEADER', 'no leader is known; retry later', { retryAfterMs: 200 });
       if (leader === '' || leader === this.#options.memberId) {
         reject(noLeader());
         return;
@@ -267,11 +266,11 @@ export class AdminOrders implements ClusterAdmin {
     const changes = await this.#changesOf(order, force);
     if (changes.length > 0) return this.#propose(changes, { force, cause });
     // The change may still be undone while only this log has it.
-    if (this.#inForce !== this.#committed) throw changeUnderWay('what was ordered is under way, and not committed yet');
+    if (this.#inForce !== this.#committed) throw changeUnderWay('this change is in progress but not committed yet');
     return this.membership();
   }
 
-  /** Returns no changes if the order is already fulfilled. */
+  /** Returns no changes if the operation is already in effect. */
   async #changesOf(order: MembershipOrder, force: boolean): Promise<readonly MembershipChange[]> {
     switch (order.kind) {
       case 'add':
@@ -282,7 +281,7 @@ export class AdminOrders implements ClusterAdmin {
         // Also for a removed member: the core knows which entry must be committed.
         return [{ kind: 'remove', id: order.memberId }];
       case 'replace': {
-        // `by` may already be a voter. The core knows whether the replacement is done or in progress, and refuses other
+        // `by` may already be a voter. The core knows whether the replacement is done or in progress, and rejects other
         // voters.
         const by = membersOf(this.#inForce).find(({ id }) => id === order.by);
         if (by === undefined) throw refusalOf('unknown-id', [order.by]);
@@ -317,9 +316,9 @@ export class AdminOrders implements ClusterAdmin {
       );
     }
     const problem = levelProblem(this.#options.featureLevel(), found.levels, 'its version');
-    if (problem !== undefined) throw membershipRefused('unsupported-level', `member ${id} cannot be fed: ${problem}`);
+    if (problem !== undefined) throw membershipRefused('unsupported-level', `member ${id} cannot join: ${problem}`);
     const known = membersOf(this.#inForce).find((one) => one.id === id && one.directoryId === directoryId);
-    // If the member is reached at its recorded address, it has not moved, and the ordered address is wrong.
+    // If the member is reachable at its recorded address, it has not moved, and the requested address is wrong.
     const isMoved = known !== undefined && known.peerAddress !== peerAddress && !this.#isReached(id);
     if (isMoved) return [{ kind: 'set-address', id, peerAddress }];
     if (holds(this.#inForce.voters, id) && known !== undefined) return [];
@@ -358,7 +357,7 @@ export class AdminOrders implements ClusterAdmin {
     });
   }
 
-  /** Throws if the new voters would have no live majority. Skips changes that the core will refuse anyway. */
+  /** Throws if the new voters would have no live majority. Skips changes that the core will reject anyway. */
   async #refuseRisk(changes: readonly MembershipChange[]): Promise<void> {
     const plan = planMembershipChange(this.#inForce, changes, { force: false });
     if (plan.kind !== 'changed' || plan.next.outgoing.length === 0) return;
@@ -398,14 +397,14 @@ export class AdminOrders implements ClusterAdmin {
   async #nextLeader(asked: MemberId): Promise<MemberId> {
     const { consensus, memberId } = this.#options;
     const successor = asked === '' ? consensus.status().core?.successor : asked;
-    if (successor === undefined || successor === '') throw transferFailed('(none)', 'no other voter is there');
-    // The core refuses these members, with a better reason.
+    if (successor === undefined || successor === '') throw transferFailed('(none)', 'no other voter is reachable');
+    // The core rejects these members, with a better reason.
     if (successor === memberId || !holds(this.#inForce.voters, successor)) return successor;
     const others = this.#inForce.voters.map(({ id }) => id).filter((id) => id !== memberId);
     const possible = asked === '' ? [successor, ...others] : [asked];
     let next: MemberId | undefined;
     await this.#liveness.prove((wasHeard) => (next = possible.find(wasHeard)) !== undefined);
-    if (next === undefined) throw transferFailed(successor, 'it is not there');
+    if (next === undefined) throw transferFailed(successor, 'it is unreachable');
     return next;
   }
 
@@ -455,13 +454,13 @@ export class AdminOrders implements ClusterAdmin {
 function whyOf(outcome: Exclude<TransferEnd['outcome'], 'transferred'>): string {
   switch (outcome) {
     case 'timed-out':
-      return 'not within an election timeout';
+      return 'the transfer timed out';
     case 'replaced':
-      return 'another was asked to lead meanwhile';
+      return 'a transfer to another member superseded this one';
     case 'not-voter':
-      return 'it has no vote any more';
+      return 'it is no longer a voter';
     case 'other-leader':
-      return 'another was elected';
+      return 'another member was elected';
     default:
       return unreachable(outcome);
   }

@@ -36,21 +36,21 @@ export type MembershipOrder =
    * directory. For an existing member, records the new address.
    */
   | { readonly kind: 'add'; readonly peerAddress: string; readonly autoPromote: boolean }
-  /** Makes a learner a voter. Refused until it has caught up, unless forced. */
+  /** Makes a learner a voter. Rejected until it has caught up, unless forced. */
   | { readonly kind: 'promote'; readonly memberId: MemberId }
-  /** Removes a voter or a learner for good. */
+  /** Removes a voter or a learner permanently. */
   | { readonly kind: 'remove'; readonly memberId: MemberId }
   /** Replaces a voter by a learner that has caught up, in one step. */
   | { readonly kind: 'replace'; readonly memberId: MemberId; readonly by: MemberId };
 
 /**
- * The operations of an operator on the cluster. Any member accepts them, and forwards what only the leader can do.
- * Rejects with RollcallError: MEMBERSHIP_REFUSED (with the fact `problem`), QUORUM_AT_RISK (`force` overrides it for
- * removing and replacing, not for promoting), CHANGE_UNDER_WAY (retry after the hint), TRANSFER_FAILED, NO_LEADER,
- * NOT_PROPOSED, OUTCOME_UNKNOWN, NOT_SERVING. An order that is already fulfilled succeeds, so orders can be repeated.
+ * Admin operations on the cluster. Any member accepts them, and forwards them to the leader if necessary. Rejects with
+ * RollcallError: MEMBERSHIP_REFUSED (with the fact `problem`), QUORUM_AT_RISK (`force` overrides it for removing and
+ * replacing, not for promoting), CHANGE_UNDER_WAY (retry after the hint), TRANSFER_FAILED, NO_LEADER, NOT_PROPOSED,
+ * OUTCOME_UNKNOWN, NOT_SERVING. Operations are idempotent: one that is already in effect succeeds.
  */
 export interface ClusterAdmin {
-  /** From the log of this member. Needs no leader. */
+  /** The membership from this member's log. Needs no leader. */
   membership(): RecordedMembership;
   /**
    * Resolves once the change is committed and complete.

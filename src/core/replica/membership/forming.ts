@@ -13,7 +13,7 @@ import { hasLostDirectory } from './rejoining.ts';
 
 const askEveryMs = 100;
 const askTimeoutMs = 1_000;
-/** How often a member that joins again checks whether its cluster still exists. */
+/** How often a member that rejoins checks whether its cluster still exists. */
 const lookEveryMs = 2_000;
 
 export interface FormingOptions {
@@ -31,9 +31,9 @@ export interface FormingOptions {
   /** Called when the member starts to wait for something else. */
   readonly onWaiting: (text: string) => void;
   readonly isStopping: () => boolean;
-  /** If a cluster knows this member by a lost directory, it joins again. Default: that is refused. */
+  /** Rejoin if the cluster knows this member by a lost directory. Default: fail. */
   readonly rejoins?: boolean;
-  /** If another initial member was restored without this one, it joins that. Default: that is refused. */
+  /** Join a cluster that was restored on another initial member. Default: fail. */
   readonly joinsRestored?: boolean;
 }
 
@@ -43,13 +43,13 @@ export interface Formed {
 }
 
 /**
- * Forms a cluster of members with empty directories. Once all listed members answer with the same list, the one with
- * the lowest id draws the cluster id. Each member syncs it as forming. No member may vote before it has seen that all
- * others have the id.
+ * Bootstraps a cluster from members with empty directories. Once all listed members respond with the same list, the one
+ * with the lowest id generates the cluster id. Each member persists it in phase 'forming'. No member may vote before it
+ * has seen that all others have the id.
  *
- * Resolves with undefined if the member is stopped, with 'lost' if it should join again, and with 'restored' if it
- * should join the cluster that another member was restored as. Rejects with a StorageError of kind 'refused' if this
- * directory does not belong to the cluster that it has found.
+ * Resolves with undefined if the member is stopped, with 'lost' if it should rejoin, and with 'restored' if it should
+ * join a cluster restored on another member. Rejects with a StorageError of kind 'refused' if this directory does not
+ * belong to the cluster that it found.
  */
 export async function form(options: FormingOptions): Promise<Formed | 'lost' | 'restored' | undefined> {
   let waiting = '';
@@ -135,14 +135,17 @@ function nextStep(options: FormingOptions, own: Identity, answers: Answers, fail
   const drawn = clusterIdInUse(own, others);
   if (drawn === '') {
     const lowest = must(options.initialMembers[0], 'first initial member').id;
-    if (lowest !== own.memberId) return { kind: 'wait', waitingFor: `${lowest} to draw the cluster id` };
+    if (lowest !== own.memberId) return { kind: 'wait', waitingFor: `${lowest} to generate the cluster id` };
     const clusterId = Buffer.from(options.random.bytes('cluster-id', 16)).toString('hex');
     return { kind: 'write', identity: { ...own, phase: 'forming', clusterId } };
   }
   if (own.clusterId !== drawn) return { kind: 'write', identity: { ...own, phase: 'forming', clusterId: drawn } };
   const behind = others.filter((answer) => answer.phase === 'empty' || answer.clusterId !== drawn);
   if (behind.length > 0) {
-    return { kind: 'wait', waitingFor: `${behind.map((answer) => answer.memberId).join(', ')} to take the cluster id` };
+    return {
+      kind: 'wait',
+      waitingFor: `${behind.map((answer) => answer.memberId).join(', ')} to adopt the cluster id`,
+    };
   }
   return { kind: 'formed', membership: membershipOf(options, own, others) };
 }
@@ -181,7 +184,7 @@ function isLost(own: Identity, answers: Answers, initialMembers: readonly Initia
   });
 }
 
-/** Whether a restored cluster waits for its initial members, of which this is one. */
+/** Whether a restored cluster is waiting for this initial member to join. */
 function isLeftOut({ memberId, phase }: Identity, answers: Answers): boolean {
   return (
     phase === 'empty' &&
@@ -223,7 +226,7 @@ function differingLists(own: Identity, differing: readonly FormState[]): string 
 
 function joiningInstead(ids: readonly string[]): string {
   const who = ids.join(', ');
-  return `${who} to form the cluster with this member: started to join a running cluster, it never forms one`;
+  return `${who} to form the cluster with this member: it is joining a running cluster instead`;
 }
 
 function listOf(members: readonly InitialMember[]): string {
@@ -250,7 +253,7 @@ async function askAll(
           );
           return [id, answer];
         }
-        // The wrong member answers at this address. Ignore it, or its answer would count twice.
+        // The wrong member answers at this address. Ignore it, or its response would count twice.
         failures.set(id, `${peerAddress} is member ${answer.memberId}${clusterOf(answer)}; correct initialMembers`);
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);

@@ -61,7 +61,7 @@ async function askSponsors(
     return await Promise.race([join.ask(peerAddress), stopped.then(() => undefined)]);
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error;
-    throw new StorageError('refused', 'identity', `the cluster does not take member ${memberId} in: ${error.message}`, {
+    throw new StorageError('refused', 'identity', `the cluster refused to add member ${memberId}: ${error.message}`, {
       cause: error,
     });
   }
@@ -87,8 +87,8 @@ export function knowsNobody({ memberId, clusterId }: Identity): StorageError {
 }
 
 function notNamed({ memberId }: Identity, peerAddress: string): StorageError {
-  const problem = `the cluster answers, and does not name member ${memberId} among its members`;
-  const advice = `See to it that ${peerAddress} leads to this member from all others, and start it again`;
+  const problem = `the cluster responded, but its member list does not include ${memberId}`;
+  const advice = `Make sure that all other members can reach this one at ${peerAddress}, and start it again`;
   return new StorageError('refused', 'identity', `${problem}. ${advice}.`);
 }
 

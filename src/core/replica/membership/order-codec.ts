@@ -3,7 +3,7 @@ import { causeTextBytesMax, type MembershipCause } from '../../raft/membership.t
 import { isCount, parsedJson, recordOf } from '../../storage/strict-json.ts';
 import type { MembershipOrder, RecordedMember, RecordedMembership } from './cluster-admin.ts';
 
-/** An order of an operator that a member forwards to the leader. `transfer` to '': to the most up-to-date voter. */
+/** An admin operation forwarded to the leader. A `transfer` to '' picks the most up-to-date voter. */
 export type HandedOrder =
   | {
       readonly kind: 'membership';
@@ -16,7 +16,7 @@ export type HandedOrder =
   /** The new address of the sender. */
   | { readonly kind: 'move'; readonly peerAddress: string };
 
-/** Orders are rare, so they are sent as JSON. The receiver checks each field. */
+/** Admin operations are rare, so they are sent as JSON. The receiver validates each field. */
 export function encodeOrder(order: HandedOrder): Uint8Array {
   return Buffer.from(JSON.stringify(order));
 }
@@ -36,7 +36,7 @@ export function decodeOrder(bytes: Uint8Array): HandedOrder {
   if (transfer?.kind === 'transfer' && typeof transfer.to === 'string') return { kind: 'transfer', to: transfer.to };
   const move = recordOf(value, ['kind', 'peerAddress']);
   if (move?.kind === 'move' && isText(move.peerAddress)) return { kind: 'move', peerAddress: move.peerAddress };
-  throw new WireError('an order that this version does not know', 0);
+  throw new WireError('admin operation unknown to this version', 0);
 }
 
 export function encodeMembershipAnswer(membership: RecordedMembership): Uint8Array {
@@ -65,13 +65,13 @@ function orderOf(value: unknown): MembershipOrder {
   if (one !== undefined && (one.kind === 'promote' || one.kind === 'remove') && isText(one.memberId)) {
     return { kind: one.kind, memberId: one.memberId };
   }
-  throw new WireError('an order of the membership that this version does not know', 0);
+  throw new WireError('membership operation unknown to this version', 0);
 }
 
 function causeOf(value: unknown): MembershipCause {
   const { actor, origin, reason } = recordOf(value, ['actor', 'origin', 'reason']) ?? {};
   if (isCauseText(actor) && isCauseText(origin) && isCauseText(reason)) return { actor, origin, reason };
-  throw new WireError('not the cause of an order', 0);
+  throw new WireError('invalid cause in a membership operation', 0);
 }
 
 function isCauseText(value: unknown): value is string {
@@ -89,7 +89,7 @@ function memberOf(value: unknown): RecordedMember {
     !isText(peerAddress) ||
     typeof autoPromote !== 'boolean'
   ) {
-    throw new WireError('not a member of a membership', 0);
+    throw new WireError('invalid member record', 0);
   }
   return { memberId, directoryId, peerAddress, kind, autoPromote };
 }

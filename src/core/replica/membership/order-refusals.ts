@@ -2,7 +2,7 @@ import { RollcallError } from '../../../base/errors.ts';
 import { unreachable } from '../../../base/assert.ts';
 import type { MembershipRefusal } from '../../raft/reconfigure.ts';
 
-/** How long a change of members usually takes, ms. */
+/** How long a membership change usually takes, ms. */
 const changeMs = 200;
 
 export function membershipRefused(problem: string, text: string): RollcallError {
@@ -35,7 +35,7 @@ export function orderOutcomeUnknown(): RollcallError {
   return new RollcallError('OUTCOME_UNKNOWN', text, { retryAfterMs: changeMs });
 }
 
-/** The error for a change that the Raft core refuses. */
+/** The error for a change that the Raft core rejects. */
 export function refusalOf(reason: MembershipRefusal, ids: readonly string[]): RollcallError {
   const named = ids.join(', ');
   switch (reason) {
@@ -45,7 +45,7 @@ export function refusalOf(reason: MembershipRefusal, ids: readonly string[]): Ro
     case 'own-term-uncommitted':
       return changeUnderWay('a new leader has not committed anything yet');
     case 'change-under-way':
-      return changeUnderWay('another change of the members is in progress');
+      return changeUnderWay('another membership change is in progress');
     case 'transferring':
       return changeUnderWay('leadership is being handed over');
     case 'not-caught-up':

@@ -6,7 +6,7 @@ import type { MemberId } from '../../raft/types.ts';
 import type { Identity } from '../../storage/directory/directory-identity.ts';
 import { membershipRefused } from './order-refusals.ts';
 
-/** Whether this member has joined again after losing its directory. */
+/** Whether this member has rejoined after losing its directory. */
 export function hasRejoined(memberId: MemberId): boolean {
   return configuredIdOf(memberId) !== memberId;
 }
@@ -67,6 +67,6 @@ export function comebackOf(
 
 /** The former member still answers, so it has its directory. Another process uses its id by mistake. */
 export function formerLives(former: MemberId, by: MemberId): RollcallError {
-  const text = `${former} was heard a moment ago: ${by} takes its place only once it is silent`;
+  const text = `${former} is still responding: ${by} can replace it only once it is down`;
   return membershipRefused('former-answers', text);
 }

@@ -6,9 +6,9 @@ import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaEvent } from '../events.ts';
 
 const askTimeoutMs = 1_000;
-/** A cluster is only taken for replaced after so many election timeouts without a leader. */
+/** A cluster counts as replaced only after this many election timeouts without a leader. */
 const silentTimeouts = 10;
-/** With a leader, the others are asked so often. */
+/** The polling interval while there is a leader. */
 const lookEveryMs = 60_000;
 /** The interval during a restore or a split, when an operator is watching the status. */
 const lookOftenMs = 2_000;
@@ -27,7 +27,7 @@ export interface SuccessorOptions {
   readonly hasLeader: () => boolean;
   readonly isStopping: () => boolean;
   readonly onEvent: (event: ReplicaEvent) => void;
-  /** The cluster of this member was replaced: it must end. */
+  /** The cluster of this member was replaced: it must exit. */
   readonly onReplaced: (error: StorageError) => void;
 }
 
@@ -85,7 +85,7 @@ export function watchForSuccessor(options: SuccessorOptions): void {
   next();
 }
 
-/** What answers at the addresses of all members, now and when the cluster began. */
+/** Queries the addresses of all current and initial members. */
 async function ask({
   consensus,
   memberId,

@@ -7,7 +7,7 @@ import { isWithoutRoom } from '../../storage/disk/disk-space.ts';
 import type { StateMark, StateStore } from '../../storage/state/state-store.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 
-/** If compaction is blocked, the log may grow to so many times `logKeepBytes`. */
+/** If compaction is blocked, the log may grow to this many times `logKeepBytes`. */
 const farKeeps = 16;
 /** After this time, a flush counts as hung, ms. */
 const hungMs = 60_000;
@@ -17,13 +17,13 @@ export interface FlusherOptions {
   readonly log: Pick<ConsensusPort, 'durableIndex' | 'keptBytes' | 'compactable' | 'compact'>;
   /** How long changes are collected before they are written. */
   readonly flushIntervalMs: number;
-  /** A snapshot in transfer, or a kept flat file, needs the entries after this index. Otherwise Infinity. */
+  /** A snapshot in transfer, or a kept startup cache, needs the entries after this index. Otherwise Infinity. */
   readonly neededFrom: () => number;
   /** Bytes of log kept for slow followers. The log is compacted when it has twice as many. */
   readonly logKeepBytes: number;
-  /** False: the disk is too full for that, and it waits. Default: there always is room. */
+  /** Returns false if the work must wait for free disk space. Default: always true. */
   readonly hasRoom?: (work: 'flush' | 'cut') => Promise<boolean>;
-  /** Opens the store again, after a flush that found no room. */
+  /** Reopens the store after a flush failed with ENOSPC. */
   readonly reopen: () => Promise<StateStore>;
   /** The last applied entry. */
   readonly applied: () => LogBase;
@@ -41,7 +41,7 @@ export class Flusher {
   readonly #options: FlusherOptions;
   #state: Registry;
   #store: StateStore;
-  /** What a flush was to write. Still set after it if there was no room. */
+  /** The changes being flushed. They are kept for a retry after ENOSPC. */
   #unwritten: { readonly frozen: FrozenChanges; readonly mark: StateMark } | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
@@ -78,7 +78,7 @@ export class Flusher {
     this.#paused = true;
   }
 
-  /** Does the same, and waits for the running flush. */
+  /** Like `hold`, but also waits for the running flush. */
   async pause(): Promise<void> {
     this.hold();
     while (this.#running !== undefined) await this.#running;
@@ -163,10 +163,10 @@ export class Flusher {
     const hung = this.#watchHung();
     try {
       if (isAgain) this.#store = await this.#options.reopen();
-      // What found no room may be there after all.
+      // The flush that reported ENOSPC may have been written after all.
       if (this.#store.mark.index < mark.index) await this.#store.flush(frozen.changes(), mark);
     } catch (error) {
-      // Others may have taken what was free a moment ago.
+      // Another writer may have used up the space since it was measured.
       if (isWithoutRoom(error)) return;
       throw error;
     } finally {
@@ -205,11 +205,11 @@ export class Flusher {
   }
 
   async #compact(): Promise<void> {
-    // It gives room back, but writes a little first.
+    // Compaction frees space, but needs a little first.
     if (!this.#isLogLong || !(await this.#hasRoom('cut')) || this.#paused) return;
     const { log, logKeepBytes } = this.#options;
     const flushedIndex = this.#store.mark.index;
-    // Another snapshot is better than a log without a limit.
+    // Sending another snapshot is better than letting the log grow without limit.
     const isFar = log.keptBytes >= logKeepBytes * farKeeps;
     // The leader may have sent a state that is ahead of this member's log.
     const covered = Math.min(flushedIndex, log.durableIndex);

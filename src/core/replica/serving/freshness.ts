@@ -5,10 +5,10 @@ export interface FreshnessOptions {
   readonly barrier: () => Promise<void>;
 }
 
-/** For so long after a call of `ageMs`, each call of `ask` starts a barrier, ms. */
+/** For this long after a call of `ageMs`, each call of `ask` starts a barrier, ms. */
 const wantedMs = 10_000;
 /**
- * Later, only one of so many calls does, since each barrier wakes a majority of the members. The first age after a
+ * Later, only one of this many calls does, since each barrier wakes a majority of the members. The first age after a
  * pause is therefore greater.
  */
 const asksPerBarrier = 2;
@@ -20,7 +20,7 @@ const asksPerBarrier = 2;
 export const unknownAgeMs: number = Number.MAX_SAFE_INTEGER;
 
 /**
- * Measures how old a stale answer of this member may be: the time since it started its last confirmed read barrier.
+ * Measures how old a stale response of this member may be: the time since it started its last confirmed read barrier.
  * Everything acknowledged before that is applied here. The start is measured on this member's own clock, so neither
  * slow messages nor a pause of this process make the age too low.
  */

@@ -12,16 +12,16 @@ import type { ServingStorage } from '../storage.ts';
 const mib = 1_024 * 1_024;
 /** How often the free space is measured, ms. */
 const everyMs = 1_000;
-/** After a transfer that failed, the next one waits for so many measurements: nothing is written meanwhile. */
+/** Measurements to wait after a failed leadership transfer, since each attempt blocks writes. */
 const restsMax = 10;
-/** Of the log, a full disk keeps this much for members that lag: two files, since only whole ones are removed. */
+/** Log retained for lagging members even on a full disk: two segments, since only whole ones are removed. */
 const logKeepBytesMin = 8 * mib;
-/** LevelDB sorts at most this much at a time, and needs room for a second copy of it. */
+/** LevelDB compacts at most this much at a time, and needs space for a second copy of it. */
 const sortedBytesMax = 50 * mib;
-/** A snapshot waits for room for so many measurements; then its sender tries again. */
+/** A snapshot waits this many measurements for free space; then its sender retries. */
 const snapshotWaits = 5;
 
-/** A report counts for so many measurements: a full member repeats it at each. */
+/** A report expires after this many measurements. A member with a full disk repeats it at each one. */
 const reportLasts = 3;
 
 /** A member whose disk is nearly full. */
@@ -37,11 +37,11 @@ export interface FullDiskOptions {
   readonly observer: ReplicaObserver;
   readonly consensus: Pick<ConsensusPort, 'status'>;
   readonly tickMs: number;
-  /** Of the state, as stored. */
+  /** The stored size of the state. */
   readonly storedBytes: () => number;
-  /** Tells the leader, whose part like this one takes it by `reported`. */
+  /** Reports a nearly full disk to the leader, which receives it in `reported`. */
   readonly report: (leader: MemberId, freeBytes: number) => void;
-  /** The log may be too long for what is free now, though nothing was applied since. */
+  /** Triggers log compaction: the log may be too large for the free space, even if nothing new was applied. */
   readonly cutLog: () => void;
   /** Rejects with RollcallError if that member does not take over. */
   readonly transferLeadership: (to: MemberId) => Promise<unknown>;
@@ -49,10 +49,10 @@ export interface FullDiskOptions {
 }
 
 /**
- * Looks after the free space of this member. While there is enough, it holds a reserve; with little, it gives that up
- * for the log and the flushes, and tells the leader. A leader whose disk is nearly full hands over to a member that has
- * room. If there is none, or too few have room for a majority, the leader takes only writes that need none: what it
- * commits must fit on the disks of a majority.
+ * Monitors this member's free disk space. It holds a reserve while there is enough; when space is low, it releases the
+ * reserve for the log and flushes, and notifies the leader. A leader with a nearly full disk transfers leadership to a
+ * member with space. If there is none, or no majority has space, the leader accepts only writes that need none, since
+ * commits must fit on a majority of disks.
  */
 export class FullDisk implements Duty {
   readonly #options: FullDiskOptions;
@@ -78,7 +78,7 @@ export class FullDisk implements Duty {
     return this.#last?.freeBytes;
   }
 
-  /** Why this leader refuses writes that need room; undefined: it takes all. */
+  /** The members whose full disks make this leader reject writes; undefined if it accepts all. */
   get refusal(): readonly FullMember[] | undefined {
     return this.#refusal;
   }
@@ -90,7 +90,7 @@ export class FullDisk implements Duty {
 
   lead(): void {
     this.#leads = true;
-    // Before that, it does not know which others are full.
+    // Wait for reports first, to know which other disks are full.
     this.#transferFrom = this.#look + reportLasts;
   }
 
@@ -113,20 +113,18 @@ export class FullDisk implements Duty {
     );
   }
 
-  /** Another member tells this one, which leads, that its disk is nearly full. */
+  /** Leader: records that another member's disk is nearly full. */
   reported(memberId: MemberId, freeBytes: number): void {
     this.#reports.set(memberId, { freeBytes, look: this.#look });
   }
 
-  /**
-   * To be asked before LevelDB writes, or the log is cut. Without room, the log keeps the changes until there is some.
-   */
+  /** Call it before a LevelDB write or log compaction. Until there is space, the log retains the changes. */
   async hasRoom(work: 'flush' | 'cut' = 'flush'): Promise<boolean> {
     const { freeBytes, workBytes } = await this.#measure();
     return freeBytes >= workBytes + (work === 'cut' ? 0 : Math.min(this.#options.storedBytes(), sortedBytesMax));
   }
 
-  /** Rejects if there is still no room for a snapshot after a while. */
+  /** Rejects if there is still no space for a snapshot after a while. */
   async awaitRoom(): Promise<void> {
     for (let waits = 0; !(await this.hasRoom()); waits++) {
       if (waits === snapshotWaits) {
@@ -146,7 +144,7 @@ export class FullDisk implements Duty {
     if (core === undefined) return;
     if (this.#leads) return this.#judge(core);
     if (!this.#isNearlyFull || core.leader === memberId) return;
-    // An older version does not understand it.
+    // Older versions do not understand the report.
     const levels = peers.find((peer) => peer.memberId === core.leader)?.levels;
     if (levels !== undefined && levelAllows(levels.max, 'disk-report')) report(core.leader, freeBytes);
   }
@@ -160,7 +158,7 @@ export class FullDisk implements Duty {
     }
     this.#last = reading;
     const { freeBytes, limitBytes, reservedBytes } = reading;
-    // With the reserve, so that giving it up changes nothing.
+    // Count the reserve as free, so that releasing it does not change the result.
     const isNearlyFull = freeBytes + reservedBytes < (this.#isNearlyFull ? enough(limitBytes) : limitBytes);
     if (isNearlyFull !== this.#isNearlyFull) {
       this.#isNearlyFull = isNearlyFull;
@@ -195,7 +193,7 @@ export class FullDisk implements Duty {
     });
   }
 
-  /** To the member with room that holds most of the log. True: it leads now. */
+  /** Transfers leadership to the most up-to-date voter with free space. Returns whether that succeeded. */
   async #handOver({ membership, peers }: RaftStatus, full: readonly FullMember[]): Promise<boolean> {
     if (this.#look < this.#transferFrom) return false;
     const [best] = peers
@@ -214,7 +212,7 @@ export class FullDisk implements Duty {
   }
 }
 
-/** What ends a shortage. More than what begins it, so that the answer is steady. */
+/** The free space that ends a shortage. It is above the threshold that starts one, to avoid flapping. */
 export function enough(limitBytes: number): number {
   return Math.ceil(limitBytes * 1.25);
 }

@@ -5,7 +5,7 @@ import { type StateHashes, judgeHashes } from './state-hashes.ts';
 
 /** How often the leader compares the state hashes. */
 const compareEveryMs = 2_000;
-/** For so many ticks, members that have not applied the index yet are asked again. */
+/** For this many ticks, members that have not applied the index yet are asked again. */
 const attemptsMax = 20;
 /** The number of applied indexes whose hashes are kept. */
 export const hashesKeptMax = 8_192;
@@ -13,7 +13,7 @@ export const hashesKeptMax = 8_192;
 export interface HashCheckOptions {
   readonly memberId: MemberId;
   readonly voters: () => readonly MemberId[];
-  /** The present learners. Their hashes are compared, but do not count. */
+  /** The current learners. Their hashes are compared, but do not count. */
   readonly learners: () => readonly MemberId[];
   readonly tickMs: number;
   readonly stateHashes: StateHashes;
@@ -130,7 +130,7 @@ export class HashCheck implements Duty {
 interface Round {
   readonly index: number;
   readonly hashes: Map<MemberId, string>;
-  /** Members whose answers are missing. */
+  /** Members whose responses are missing. */
   readonly asked: Set<MemberId>;
   attempts: number;
 }

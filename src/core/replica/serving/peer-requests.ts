@@ -101,7 +101,7 @@ export class PeerRequests {
   }
 
   /**
-   * Returns the weight of a command, or why it is refused. Bytes that no member can decode must not reach the log, or
+   * Returns the weight of a command, or why it is rejected. Bytes that no member can decode must not reach the log, or
    * all members would halt.
    */
   #admitted(command: Uint8Array): number | RollcallError {
@@ -110,7 +110,7 @@ export class PeerRequests {
     } catch (error) {
       if (error instanceof RollcallError) return error;
       if (!(error instanceof InvariantError)) throw error;
-      return new RollcallError('MALFORMED_MESSAGE', `a handed-on command is not understood: ${error.message}`);
+      return new RollcallError('MALFORMED_MESSAGE', `cannot decode a forwarded command: ${error.message}`);
     }
   }
 }

@@ -2,9 +2,9 @@ import { RollcallError } from '../../../base/errors.ts';
 import type { ConfirmedRead, MemberId, ReadContext } from '../../raft/types.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 
-/** Open barriers and waits for a revision. Further ones are refused as OVERLOADED. */
+/** Limit on pending barriers and revision waits. Further ones are rejected as OVERLOADED. */
 const waitersMax = 65_536;
-/** Read rounds at the same time, without a patient one. Later barriers share the next round. */
+/** Limit on read rounds in flight, not counting a piggybacked one. Later barriers share the next round. */
 const contextsInFlightMax = 4;
 
 interface Waiter {
@@ -24,8 +24,8 @@ export interface ReadBarriersOptions {
 
 /**
  * Linearizable reads (Raft thesis, section 6.4), and waits for a revision. All barriers of one turn share a read round,
- * and never join one that has already started. Patient barriers are confirmed with the next heartbeat of the leader,
- * without a round of their own.
+ * and never join one that has already started. Piggybacked (`patient`) barriers start no round: the leader's next
+ * heartbeat confirms them.
  */
 export class ReadBarriers {
   readonly #options: ReadBarriersOptions;
@@ -33,9 +33,9 @@ export class ReadBarriers {
   readonly #revisionDeadlines: TickDeadlines<Waiter>;
   #waiting: Waiter[] = [];
   #patient: Waiter[] = [];
-  /** The running round of patient barriers; 0: none. */
+  /** The counter of the piggybacked round in flight; 0 if none. */
   #patientCounter = 0;
-  /** Barriers of void rounds. They wait for the next tick, since without a leader every round is void at once. */
+  /** Barriers of aborted rounds. They wait for the next tick, since without a leader every round aborts at once. */
   #voided: Waiter[] = [];
   readonly #inFlight = new Map<number, Waiter[]>();
   #byIndex: { readonly index: number; readonly waiters: readonly Waiter[] }[] = [];
@@ -57,7 +57,7 @@ export class ReadBarriers {
     return this.#wait(this.#deadlines, lateBarrier, (waiter) => this.#waiting.push(waiter));
   }
 
-  /** Does the same, but may take one heartbeat longer. */
+  /** Like `barrier`, but piggybacks on the next heartbeat, so it may take one heartbeat longer. */
   patientBarrier(): Promise<void> {
     return this.#wait(this.#deadlines, lateBarrier, (waiter) => this.#patient.push(waiter));
   }
@@ -77,7 +77,7 @@ export class ReadBarriers {
   dispatch(): void {
     const underWay = this.#inFlight.size - (this.#inFlight.has(this.#patientCounter) ? 1 : 0);
     if (this.#waiting.length > 0 && underWay < contextsInFlightMax) {
-      // This round can also serve the patient ones.
+      // The piggybacked barriers join this round.
       this.#ask([...this.#waiting.splice(0), ...this.#patient.splice(0)], false);
     }
     if (this.#patient.length > 0 && !this.#inFlight.has(this.#patientCounter)) this.#ask(this.#patient.splice(0), true);
@@ -92,7 +92,7 @@ export class ReadBarriers {
   }
 
   /**
-   * The round is void, since there is no leader or it has changed. Its barriers start another one at the next tick,
+   * Handles a round that was aborted because there is no leader or it changed. Its barriers retry at the next tick,
    * until their deadline.
    */
   voided(context: ReadContext): void {
@@ -102,7 +102,7 @@ export class ReadBarriers {
     for (const waiter of waiters) this.#voided.push(waiter);
   }
 
-  /** All running rounds are void. `dispatch` starts new ones for their barriers. */
+  /** Aborts all rounds in flight. `dispatch` starts new ones for their barriers. */
   restart(): void {
     for (const waiters of this.#inFlight.values()) for (const waiter of waiters) this.#waiting.push(waiter);
     this.#inFlight.clear();
@@ -130,7 +130,7 @@ export class ReadBarriers {
     const behind = this.#revisionDeadlines.due(nowTick);
     this.#fail(behind);
     if (behind.length > 0) this.#byRevision = this.#byRevision.filter((item) => !item.waiter.settled);
-    // A round whose answer is lost must not block later ones.
+    // A round whose response is lost must not block later ones.
     for (const [counter, waiters] of this.#inFlight) {
       if (waiters.every((waiter) => waiter.settled)) this.#inFlight.delete(counter);
     }
@@ -166,7 +166,7 @@ export class ReadBarriers {
 
   #wait(deadlines: TickDeadlines<Waiter>, late: () => RollcallError, add: (waiter: Waiter) => void): Promise<void> {
     if (this.#open >= waitersMax) {
-      return Promise.reject(new RollcallError('OVERLOADED', 'too many reads wait', { retryAfterMs: 50 }));
+      return Promise.reject(new RollcallError('OVERLOADED', 'too many pending reads', { retryAfterMs: 50 }));
     }
     return new Promise((resolve, reject) => {
       const waiter: Waiter = { resolve, reject, late, settled: false };

@@ -77,7 +77,7 @@ export class ReplicatedState {
     return this.#applied;
   }
 
-  /** Another object after a snapshot. */
+  /** Installing a snapshot replaces the returned object. */
   get registry(): Registry {
     return this.#registry;
   }

@@ -24,7 +24,7 @@ export interface ServingOptions {
   readonly ownAddress: string;
   /** How this member describes itself to others. */
   readonly formState: () => FormState;
-  /** The membership in force or the committed one has changed. */
+  /** The effective membership or the committed one has changed. */
   readonly onMembership: (news: MembershipNews) => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -40,7 +40,7 @@ export interface ServingOptions {
   readonly stateBytesMax: number;
   /** See MemberReplicaOptions. */
   readonly skipEntries?: readonly EntryName[];
-  /** Further duties of the leader. Default: none. */
+  /** Additional leader tasks. Default: none. */
   readonly duties?: (parts: DutyParts) => readonly Duty[];
   readonly questions: Questions;
   readonly onApplied: (turn: AppliedTurn) => void;

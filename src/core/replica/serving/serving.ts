@@ -150,7 +150,9 @@ export class Serving {
     return leader === this.#options.memberId ? unavailable(leaseIds) : renewAt(leader, leaseIds, this.forwarder);
   }
 
-  /** @param isPatient The barrier may wait for the next heartbeat, as for renewals and for the age of stale answers. */
+  /**
+   * @param isPatient The barrier may wait for the next heartbeat, as for renewals and for the age of stale responses.
+   */
   async readBarrier(isPatient: boolean = false): Promise<void> {
     this.assertServing();
     const barrier = isPatient ? this.#barriers.patientBarrier() : this.#barriers.barrier();
@@ -231,16 +233,16 @@ export class Serving {
   }
 
   /**
-   * Refuses new calls, makes everything written durable, and closes the disk.
+   * Rejects new calls, makes everything written durable, and closes the disk.
    *
-   * @param flatEndMs At this monotonic time, the member gives up writing the flat file.
+   * @param flatEndMs At this monotonic time, the member gives up writing the startup cache.
    */
   async stop(flatEndMs: number): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#scheduled?.cancel();
     this.#duties.follow();
-    // First, since writes whose answers are lost by this then wait for another leader.
+    // Stop the forwarder first: that requeues the forwarded writes, which `endAll` then fails.
     this.forwarder.stop();
     this.#calls.endAll(stopping());
     this.orders.stop(stopping());
@@ -284,7 +286,7 @@ export class Serving {
     this.#leadIfReady();
   }
 
-  /** Duties begin once an entry of the present term is applied: only then is the state complete. */
+  /** Leader tasks start once an entry of the current term is applied: only then is the state complete. */
   #leadIfReady(): void {
     if (this.#duties.leading || this.#soft.role !== 'leader' || this.#fenced) return;
     if (this.state.registry.position.term !== this.#soft.term) return;
@@ -316,13 +318,13 @@ export class Serving {
     );
   }
 
-  /** The check after a start from the flat file has failed. */
+  /** The check after a start from the startup cache has failed. */
   #checkFailed(error: unknown): void {
     const { memberId, recovered } = this.#options;
     const kind = error instanceof StorageError ? error.kind : undefined;
     // A stop or a snapshot has closed the store.
     if (this.#stopped || kind === 'refused' || recovered.directory.store !== recovered.unchecked?.store) return;
-    // The only voter ends. Its next start reads the store, and repairs it from the flat file or the log.
+    // The only voter ends. Its next start reads the store, and repairs it from the startup cache or the log.
     if (kind !== 'damaged' || this.orders.voters.every((id) => id === memberId)) this.onFatal(error);
     else {
       const event = { kind: 'state-lost', from: 'leader', problem: (error as StorageError).message } as const;

@@ -14,7 +14,7 @@ export interface SnapshotExchangeOptions {
   /** As last reported by the consensus side. */
   readonly soft: () => SoftState;
   readonly directory: StateDirectory;
-  /** Rejects if the disk has no room for a snapshot. */
+  /** Rejects if the disk has no space for a snapshot. */
   readonly awaitRoom: () => Promise<void>;
   /** Flushes as much as possible, so that the snapshot is recent. */
   readonly flush: () => Promise<void>;
@@ -124,11 +124,11 @@ export class SnapshotExchange {
       const { mark } = head;
       const { index, term, hash } = incoming.snapshot;
       if (mark.index === index && mark.term === term && mark.prefixHash === hash) return;
-      throw new SnapshotStreamError(0, `its head says index ${mark.index}, its sender ${index}`);
+      throw new SnapshotStreamError(0, `its header has index ${mark.index}, but the sender announced ${index}`);
     });
   }
 
-  /** The snapshot itself may fill the disk. Then it is given up, with the room that it took. */
+  /** Checks free space before each chunk. A snapshot that fills the disk is aborted, and its space is freed. */
   async *#withRoom(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const chunk of body) {
       await this.#options.awaitRoom();

@@ -10,11 +10,11 @@ import type { StateDirectory, StateSnapshot } from '../../storage/state/state-st
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { BackupPart } from '../types.ts';
 
-/** While one is read, the store cannot remove old files. */
+/** Limit on concurrent backups. The store cannot remove old files while a backup is being read. */
 const backupsMax = 2;
 /**
- * Calls need the same processors: a backup rests after each part for a multiple of the time that reading it took. That
- * is longer on a busy machine.
+ * Throttling, to leave CPU time for requests: after each part, a backup pauses for a multiple of the time spent reading
+ * it. So it pauses longer on a busy machine.
  */
 const restPerWork = { whileWritten: 20, otherwise: 1 };
 const restMsMax = 500;
@@ -37,7 +37,7 @@ export interface StateBackupsOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Reads backups from the store, beside the writes. They hold no log, and only unflushed changes in memory. */
+/** Streams backups from the store without blocking writes. A backup pins no log, and buffers only unflushed changes. */
 export class StateBackups {
   readonly #options: StateBackupsOptions;
   #open = 0;
@@ -47,9 +47,9 @@ export class StateBackups {
   }
 
   /**
-   * A backup with everything acknowledged before the call. Reads no further than it is asked for.
+   * Streams a backup with everything acknowledged before the call, reading on demand.
    *
-   * @param version Of this program.
+   * @param version The Rollcall version.
    * @param isStale Save what this member has applied, without asking a leader.
    */
   async *read(version: string, isStale: boolean): AsyncGenerator<BackupPart, void, undefined> {
@@ -90,7 +90,7 @@ export class StateBackups {
       const restMs = Math.min(restMsMax, factor * (clock.monotonicMs() - fromMs));
       knownIndex = index;
       if (expectedBytes === 0 && restMs > 0) await this.#rest(restMs);
-      // A member that was fenced meanwhile, or stops, does not complete it.
+      // Abort the backup if the member has been fenced or is stopping.
       assertServing();
       yield { expectedBytes, data };
       expectedBytes = 0;

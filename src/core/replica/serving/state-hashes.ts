@@ -28,7 +28,7 @@ export class StateHashes {
 
 /** The result of comparing hashes at one index. */
 export type HashVerdict =
-  /** Too few answers for a decision. */
+  /** Too few responses for a decision. */
   | { readonly kind: 'open' }
   | { readonly kind: 'agreed'; readonly hash: string }
   /** A majority agrees, and these members differ from it. */

@@ -41,7 +41,7 @@ export class StateRestore {
   readonly #options: StateRestoreOptions;
   #needsState: boolean;
   #isOpen: boolean;
-  /** Everything is restored, and the note on disk is being removed. */
+  /** Everything is restored, and the fence marker on disk is being removed. */
   #isEnding = false;
   /** The core does not hand out entries up to here again, so the new state must have them. */
   #appliedTo: number;
@@ -59,7 +59,7 @@ export class StateRestore {
     const { memberId, recovered } = options;
     const { consensus, lost, state } = recovered;
     this.#options = options;
-    // Clients know this address, and would take the answers for those of the former member.
+    // Clients know this address, and would mistake the responses for those of the former member.
     const isBack = !hasRejoined(memberId) || isVoter(consensus.membership, memberId);
     this.#log = consensus.damage === undefined && isBack ? 'whole' : 'damaged';
     this.#isOpen = lost !== undefined || this.#log !== 'whole';
@@ -74,7 +74,7 @@ export class StateRestore {
     if (this.#log !== 'whole') {
       const { memberId, recovered } = this.#options;
       const { damage, lastIndex } = recovered.consensus;
-      if (damage === undefined) return `what the cluster holds: it takes the place of ${configuredIdOf(memberId)}`;
+      if (damage === undefined) return `the cluster's data: it is replacing ${configuredIdOf(memberId)}`;
       return `the others to repair its damaged log: entries after ${lastIndex} may be missing here`;
     }
     if (this.#leftOut > 0) return `the state of a member that has applied entry ${this.#leftOut}`;
@@ -114,7 +114,7 @@ export class StateRestore {
     this.#want(index);
   }
 
-  /** The stored state is damaged, so this member asks the leader for its state. A restart would find that again. */
+  /** The stored state is corrupt, so this member asks the leader for its state. A restart would find that again. */
   damaged(appliedIndex: number): void {
     this.#want(Math.max(appliedIndex, this.#appliedTo));
   }
@@ -168,7 +168,8 @@ export class StateRestore {
   }
 
   /**
-   * First the note must go: after a power loss it could return, and the member would start again after it had served.
+   * Removes the fence marker before serving. Otherwise it could survive a power loss, and a member that had already
+   * served would restore again.
    */
   async #end(): Promise<void> {
     const { consensus, observer, onRestored, storage } = this.#options;

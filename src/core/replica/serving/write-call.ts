@@ -10,10 +10,7 @@ export type CallSource = 'client' | 'peer' | 'own';
 export interface CallTerms {
   /** On the monotonic clock. Default: none. */
   readonly deadlineMs?: number | undefined;
-  /**
-   * The command takes effect once, however often it is applied. So if the answer of a leader is lost, the next leader
-   * may get the command again.
-   */
+  /** The command is idempotent, so it can be retried at the next leader if the response is lost. */
   readonly isRepeatable?: boolean;
   /** How long the command takes to apply: see entry-weight.ts. Default: 0. */
   readonly weight?: number;
@@ -36,7 +33,7 @@ export interface Call {
   isDeferred: boolean;
   /** The call may be in the log. Only its entry or the deadline decides now. */
   proposed: boolean;
-  /** A lost leader may have proposed the call. So a later refusal does not prove that it has no effect. */
+  /** A lost leader may have proposed the call. So a later rejection does not prove that it has no effect. */
   isInDoubt: boolean;
   settled: boolean;
 }

@@ -14,12 +14,12 @@ import type { WriteOutcome } from '../types.ts';
 import type { Call, CallSource, CallTerms } from './write-call.ts';
 
 export const writeBounds = {
-  /** The most commands and bytes of one entry. */
+  /** Limits on the commands and bytes of one entry. */
   batchCommandsMax: 1_000,
   batchBytesMax: 512 * 1024,
-  /** Open entries of a leader. Further commands share the next ones. */
+  /** Limit on a leader's entries in flight. Further commands are batched into later entries. */
   proposalsInFlightMax: 32,
-  /** Open calls of clients and peers, and the bytes of their commands. Further ones are refused as OVERLOADED. */
+  /** Limits on pending calls from clients and peers, and their bytes. Further ones are rejected as OVERLOADED. */
   callsMax: 32_768,
   callBytesMax: 64 * 1024 * 1024,
 } as const;
@@ -62,8 +62,8 @@ export class WriteCalls {
   /** `forwardBytes` of the calls whose responses are outstanding. */
   #windowBytes = 0;
   /**
-   * Certainly not proposed. They wait for the next tick or leader, since a member that does not lead refuses them at
-   * once.
+   * Calls that were certainly not proposed. They wait for the next tick or leader, since a non-leader would reject them
+   * at once.
    */
   #refused: Call[] = [];
   #open = 0;
@@ -127,7 +127,10 @@ export class WriteCalls {
     };
     if (source !== 'own') {
       if (this.#open >= writeBounds.callsMax || this.#openBytes + command.length > writeBounds.callBytesMax) {
-        onOutcome({ ok: false, error: new RollcallError('OVERLOADED', 'too many writes wait', { retryAfterMs: 50 }) });
+        onOutcome({
+          ok: false,
+          error: new RollcallError('OVERLOADED', 'too many pending writes', { retryAfterMs: 50 }),
+        });
         return;
       }
       this.#open++;
@@ -175,7 +178,7 @@ export class WriteCalls {
         return;
       case 'uncommitted-full':
         for (const call of proposal.calls) {
-          this.#fail(call, 'OVERLOADED', 'the log holds too much that is not yet on a majority of disks', 100);
+          this.#fail(call, 'OVERLOADED', 'too much uncommitted data in the log; retry later', 100);
         }
     }
   }
@@ -222,7 +225,7 @@ export class WriteCalls {
       if (call.proposed) this.#unknown(call);
       else if (call.isDeferred && this.#leader !== '') {
         this.#fail(call, 'OVERLOADED', 'too many large writes are waiting; nothing was proposed, try again', 200);
-      } else this.#fail(call, 'NO_LEADER', 'no leader took the write in time; nothing was proposed', 200);
+      } else this.#fail(call, 'NO_LEADER', 'no leader accepted the write in time; nothing was proposed', 200);
     }
     if (this.#waiting.some((call) => call.settled)) this.#dropSettled();
     if (due.length > 0) this.#dropSettledOrphans();
@@ -246,7 +249,7 @@ export class WriteCalls {
 
   /**
    * The member stops, or can no longer trust its state. Waiting calls get `error`, and the outcome of proposals is
-   * unknown. Forwarded calls still wait for their answers.
+   * unknown. Forwarded calls still wait for their responses.
    */
   endAll(error: RollcallError): void {
     this.#refuseWaiting(error);
@@ -299,14 +302,14 @@ export class WriteCalls {
   #stamp(): { wallMs: number; elapsedMs: number } {
     const now = this.#options.clock.monotonicMs();
     const elapsedMs = this.#lastStampMs === undefined ? 0 : Math.max(0, Math.floor(now - this.#lastStampMs));
-    // The next entry gets the rounded part.
+    // Carry the rounding remainder over to the next entry.
     this.#lastStampMs = this.#lastStampMs === undefined ? now : this.#lastStampMs + elapsedMs;
     return { wallMs: Math.max(0, Math.floor(this.#options.clock.wallMs())), elapsedMs };
   }
 
   #handOn(): void {
     const peers = this.#waiting.filter((call) => call.source !== 'client');
-    for (const call of peers) this.#fail(call, 'NOT_PROPOSED', 'this member does not lead', 50);
+    for (const call of peers) this.#fail(call, 'NOT_PROPOSED', 'this member is not the leader', 50);
     if (peers.length > 0) this.#dropSettled();
     if (this.#leader === '') return;
     const deferred = this.#takeDeferred();
@@ -354,7 +357,7 @@ export class WriteCalls {
   }
 
   /**
-   * Takes either repeatable calls or others. If an answer is lost, the repeatable ones do not have to wait for the
+   * Takes either repeatable calls or others. If a response is lost, the repeatable ones do not have to wait for the
    * rest.
    */
   #takeOfOneSort(): Call[] {
@@ -398,14 +401,14 @@ export class WriteCalls {
       result = decodeResult(encoded);
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error;
-      // The answer is unreadable, so the outcome is unknown.
+      // The response is unreadable, so the outcome is unknown.
       this.#unknown(call);
       return;
     }
     this.#settle(call, { ok: true, result });
   }
 
-  /** The answer is lost. A repeatable call gets the same answer when it is repeated. */
+  /** Handles a lost response. An idempotent call is retried, and gets the same result. */
   #lost(call: Call): void {
     if (!call.isRepeatable) {
       this.#unknown(call);
@@ -420,7 +423,7 @@ export class WriteCalls {
   #again(calls: readonly Call[]): void {
     for (const call of calls) {
       if (call.settled) continue;
-      if (call.source !== 'client') this.#fail(call, 'NOT_PROPOSED', 'this member does not lead any more', 50);
+      if (call.source !== 'client') this.#fail(call, 'NOT_PROPOSED', 'this member is no longer the leader', 50);
       else this.#refused.push(call);
     }
   }
@@ -471,7 +474,7 @@ function unknownOutcome(): RollcallError {
 /** Errors of a peer that has certainly not proposed the write, so another member may. */
 const neverTaken: ReadonlySet<string> = new Set(['NOT_PROPOSED', 'NO_LEADER', 'NOT_SERVING']);
 
-/** The answer to the member that has forwarded a call. */
+/** The response to the member that has forwarded a call. */
 export function toExecuteOutcome(outcome: WriteOutcome): ExecuteOutcome {
   return outcome.ok ? { ok: true, result: encodeResult(outcome.result) } : outcome;
 }
