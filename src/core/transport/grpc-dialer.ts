@@ -62,7 +62,7 @@ export class GrpcDialer {
     call.on('metadata', (metadata: Metadata) => {
       isAnswered = true;
       const [identity] = metadata.get(identityHeader);
-      // A refusal has no identity header; its status follows.
+      // A rejection has no identity header; its status follows.
       if (!silent && Buffer.isBuffer(identity)) events.onAccepted(identity);
     });
     // The status event reports the error. Without a listener, 'error' would end the process.
@@ -213,7 +213,7 @@ function secured({ source }: TlsOptions, to: MemberId | undefined): ChannelCrede
     checkServerIdentity: (_name, { subjectaltname }) => {
       const found = memberIn(subjectaltname);
       if (found !== undefined && (to === undefined || certifies(found, to))) return undefined;
-      return new Error(`the certificate there is ${found === undefined ? 'of no member' : `that of member ${found}`}`);
+      return new Error(`the peer's certificate names ${found === undefined ? 'no member' : `member ${found}`}`);
     },
   });
 }

@@ -93,7 +93,7 @@ export class IncomingBatches implements IncomingEvents {
       this.#opened = identity;
       this.#stream.accept(this.#owner.onOpened(this, identity));
     } else if (!isSameSender(this.#opened, identity) && verdict.kind === 'accept') {
-      this.refuse(new PeerRefusal('changed-identity', 'a stream has one sender, in one of its lives'));
+      this.refuse(new PeerRefusal('changed-identity', 'the sender or its boot changed within a stream'));
       return;
     }
     if (verdict.kind === 'drop') return;

@@ -36,7 +36,7 @@ const writer = new WireWriter();
 
 const batchFields = { identity: 1, messages: 2, forwarded: 3 } as const;
 
-/** The levels stand beside the other fields. */
+/** On the wire, the level range is flattened into the message. */
 type Flat<T> = Omit<T, 'levels'> & { readonly min: number; readonly max: number };
 
 const identityMessage = protoMessage<Flat<PeerIdentity>>(

@@ -35,8 +35,8 @@ const unheard: Start = { boot: 0, startId: 0 };
  * start may already be counted, so the second must never pass for the same one. Also, a stray copy must not stop a
  * working member. The right member is accepted again after one more start.
  *
- * Members may have heard different starts first; then each start is refused by some members only. The same happens with
- * a copy that has a lower boot number, at members that have not heard the later one.
+ * Members may have heard different starts first; then each start is rejected by some members only. The same happens
+ * with a copy that has a lower boot number, at members that have not heard the later one.
  *
  * So during one start of this member, a directory and boot number identify one start of a peer. The Raft core and the
  * forwarder rely on that.
@@ -49,7 +49,7 @@ export class PeerGate {
   readonly #callers = new Map<MemberId, PeerAddress>();
   readonly #callersMax: number;
   #removedIds: ReadonlySet<MemberId> = new Set();
-  /** Includes former peers: if a change of members is undone, they return, and what they have said still counts. */
+  /** Includes former peers: if a membership change is undone, they return, and what they have said still counts. */
   readonly #heard = new Map<MemberId, Heard>();
 
   /** @param acknowledged See TransportHandlers. */
@@ -88,7 +88,7 @@ export class PeerGate {
    */
   admit({ memberId, directoryId, peerAddress }: PeerIdentity): PeerAddress | undefined {
     if (this.#known(memberId) !== undefined) return undefined;
-    assert(peerAddress !== '' && this.#callers.size < this.#callersMax, () => `caller ${memberId} was not let pass`);
+    assert(peerAddress !== '' && this.#callers.size < this.#callersMax, () => `caller ${memberId} was not accepted`);
     const caller = { memberId, address: peerAddress, directoryId };
     this.#callers.set(memberId, caller);
     return caller;
@@ -102,12 +102,12 @@ export class PeerGate {
     this.#callers.delete(caller);
   }
 
-  /** Why a member that is not a peer is refused. */
+  /** Why a member that is not a peer is rejected. */
   absence(member: MemberId): PeerRefusal {
     assert(!this.#peers.has(member), () => `absence of ${member}, which is a peer`);
     const caller = quoted(member);
     if (!this.#removedIds.has(member))
-      return new PeerRefusal('unknown-member', `${caller} is no member of this cluster`);
+      return new PeerRefusal('unknown-member', `${caller} is not a member of this cluster`);
     const { clusterId, memberId } = this.#local;
     const text = `member ${caller} was removed from cluster ${clusterId} for good, says member ${memberId}`;
     return new PeerRefusal('removed', text, encodeIdentity(this.identityFor(member)));
@@ -157,11 +157,11 @@ export class PeerGate {
       // On an open stream, this is a late batch of an earlier start. A new stream comes from a running process, so that
       // process uses an old directory.
       if (stage === 'later') return { kind: 'drop', reason: 'late-boot' };
-      return oldCopy(`member ${memberId} speaks as boot ${boot}, its boot ${seen.boot} was heard before`);
+      return oldCopy(`member ${memberId} claims boot ${boot}, but boot ${seen.boot} was already seen`);
     }
     if (boot === seen.boot && identity.startId !== seen.startId) {
       if (stage === 'later') return { kind: 'drop', reason: 'other-start' };
-      const what = `member ${memberId} speaks as boot ${boot}, another start with that number was heard before`;
+      const what = `member ${memberId} claims boot ${boot}, another start with that number was heard before`;
       return oldCopy(`${what}: one of them has an old copy of the directory; end it, and start the right one again`);
     }
     if (stage === 'open' && boot > seen.boot && this.#hasLost(identity)) {
@@ -175,7 +175,7 @@ export class PeerGate {
   #toWhichLife({ toBoot, toStartId }: PeerIdentity, stage: StreamStage): Verdict {
     const { memberId, boot, startId } = this.#local;
     if (toBoot > boot) {
-      const text = `member ${memberId} runs as boot ${boot}, its boot ${toBoot} was heard before`;
+      const text = `member ${memberId} runs as boot ${boot}, but boot ${toBoot} was already seen`;
       return { kind: 'refuse', refusal: new PeerRefusal('receiver-old-copy', text) };
     }
     if (toBoot !== 0 && toBoot < boot) return { kind: 'drop', reason: 'earlier-life' };
@@ -204,7 +204,7 @@ export class PeerGate {
     const peer = this.#known(identity.memberId);
     if (peer === undefined) return this.#mayCall(identity) ? undefined : this.absence(identity.memberId);
     if (peer.directoryId !== '' && identity.directoryId !== peer.directoryId) {
-      const text = `member ${caller()} has directory ${quoted(identity.directoryId)}, known is ${peer.directoryId}`;
+      const text = `member ${caller()} has directory ${quoted(identity.directoryId)}, expected ${peer.directoryId}`;
       return new PeerRefusal('wrong-directory', text);
     }
     return undefined;

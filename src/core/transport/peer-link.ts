@@ -10,14 +10,14 @@ import type { PeerRefusal } from './peer-refusal.ts';
 
 /** What a link needs of its owner, and reports to it. It never calls the owner from within its own methods. */
 export interface LinkOwner {
-  /** A batch that has only this member's present identity. */
+  /** A batch that has only this member's current identity. */
   batchHead(): Uint8Array;
   /** Checks the identity of the peer that has answered. */
   onAnswer(identity: Uint8Array): PeerRefusal | undefined;
   onConnected(): void;
   /** The open stream has ended; `onUnreachable` follows. */
   onStreamEnded(): void;
-  /** Called before `onUnreachable` if the refusal names its sender. */
+  /** Called before `onUnreachable` if the rejection names its sender. */
   onRefused(reason: string, refuser: Uint8Array): void;
   onUnreachable(reason: string): void;
 }
@@ -34,7 +34,7 @@ export interface LinkOptions {
 
 type State = 'idle' | 'dialing' | 'connected' | 'waiting' | 'turning' | 'closed';
 
-/** Writes at the same time. While one is written, the others wait in the connection and keep it busy. */
+/** Limit on writes in flight. While one is written, the others wait in the connection and keep it busy. */
 const writesMax = 4;
 
 /**
@@ -87,7 +87,7 @@ export class PeerLink {
     return this.#outbox.queuedBytes;
   }
 
-  /** Batches that `send` has refused. */
+  /** Batches that `send` has rejected. */
   get droppedBatches(): number {
     return this.#droppedBatches;
   }
@@ -130,7 +130,7 @@ export class PeerLink {
   }
 
   /**
-   * Ends the present stream and dials the peer at `address`. Written batches are still delivered. If the stream was
+   * Ends the current stream and dials the peer at `address`. Written batches are still delivered. If the stream was
    * open, the owner learns the reason in the next turn.
    */
   redial(address: string, why: string): void {
@@ -159,7 +159,7 @@ export class PeerLink {
     return true;
   }
 
-  /** Counts a refused batch. */
+  /** Counts a rejected batch. */
   drop(): false {
     this.#droppedBatches += 1;
     return false;
@@ -171,7 +171,7 @@ export class PeerLink {
     else this.#onDrained = callback;
   }
 
-  /** Closes the link for good. Written batches are still delivered. No event follows. */
+  /** Closes the link permanently. Written batches are still delivered. No event follows. */
   close(): void {
     if (this.#state === 'closed') return;
     this.#endStream();
@@ -202,7 +202,7 @@ export class PeerLink {
     this.#state = 'dialing';
     this.#dialedMs = clock.monotonicMs();
     this.#isWoken = false;
-    // Events of an abandoned attempt say nothing about the present one.
+    // Events of an abandoned attempt say nothing about the current one.
     const current = (): boolean => this.#stream === stream && this.#state !== 'closed';
     const stream = wire.openMessages(
       this.#address,
@@ -311,7 +311,7 @@ export class PeerLink {
       this.#overflowing = false;
       this.#drained();
     } else {
-      // At the end of the turn, so that one batch also takes what else this turn brings.
+      // Flush at the end of the turn, so that the batch includes the turn's other messages.
       this.#flushTimer ??= this.#options.clock.nextTurn(() => this.#flush());
     }
   }
@@ -329,7 +329,7 @@ export class PeerLink {
     // Not now: the owner is calling `send`.
     this.#options.clock.nextTurn(() => {
       if (this.#stream !== stream || this.#state !== 'connected') return;
-      this.#options.owner.onUnreachable(`queue-full: ${this.#options.limits.queueBytesMax} bytes wait`);
+      this.#options.owner.onUnreachable(`queue-full: ${this.#options.limits.queueBytesMax} bytes are queued`);
     });
   }
 }

@@ -67,7 +67,7 @@ export class PeerProber {
   }
 }
 
-/** Any answer proves that the process lives. A peer without TLS also answers, which TLS reports as an error. */
+/** Any response proves that the process lives. A peer without TLS also answers, which TLS reports as an error. */
 function greet(socket: Socket, settle: (result: ProbeResult) => void): void {
   const secured = connectTls({ socket, rejectUnauthorized: false, ALPNProtocols: ['h2'] });
   secured.on('secureConnect', () => settle('open'));

@@ -16,7 +16,7 @@ const refusalCodes = {
   /** The caller uses the id of this member. */
   'own-member-id': 'FAILED_PRECONDITION',
   'unknown-member': 'FAILED_PRECONDITION',
-  /** The cluster has removed the caller for good. */
+  /** The cluster has removed the caller permanently. */
   removed: 'FAILED_PRECONDITION',
   'wrong-directory': 'FAILED_PRECONDITION',
   /**
@@ -51,10 +51,10 @@ const detailsLengthMax = 300;
 
 /** Ends the stream or call of a peer with a reason. */
 export class PeerRefusal extends Error {
-  override readonly name = 'PeerRefusal';
+  override readonly name = 'PeerRejection';
   readonly reason: RefusalReason;
   readonly code: StatusCode;
-  /** The encoded PeerIdentity of the refusing member, if the caller must be sure of it. Sent with the status. */
+  /** The encoded PeerIdentity of the rejecting member, if the caller must be sure of it. Sent with the status. */
   readonly refuser: Uint8Array | undefined;
 
   constructor(reason: RefusalReason, text: string, refuser?: Uint8Array) {
@@ -71,7 +71,7 @@ export function printable(text: string): string {
   return plain.length <= detailsLengthMax ? plain : `${plain.slice(0, detailsLengthMax)}...`;
 }
 
-/** Counts refusals and drops by reason since the start. */
+/** Counts rejections and drops by reason since the start. */
 export class RefusalCounter {
   readonly #counts = new Map<RefusalReason | DropReason, number>();
 

@@ -147,11 +147,11 @@ export class PeerServer {
   }
 }
 
-/** The answer to a client that has connected to this port by mistake. */
+/** The response to a client that has connected to this port by mistake. */
 function misledClient(path: string, clientAddress: string): StreamRefusal | undefined {
   if (!/^\/(?:rollcall\.v1|grpc\.health\.v1)\./.test(path)) return undefined;
   const where = clientAddress === '' ? 'another port of this member' : clientAddress;
-  const message = `this port is for the members among each other; clients connect to ${where}`;
+  const message = `this is the peer port; clients connect to ${where}`;
   return { code: status.UNIMPLEMENTED, message };
 }
 
@@ -211,7 +211,7 @@ function serveSnapshot(
   certified: MemberId | undefined,
 ): void {
   call.on('error', () => {});
-  // Do not destroy the stream when the iteration stops early: it still has to carry the answer.
+  // Do not destroy the stream when the iteration stops early: it still has to carry the response.
   const chunks: AsyncIterable<Uint8Array> = {
     [Symbol.asyncIterator]: () => call.iterator({ destroyOnReturn: false }) as AsyncIterator<Uint8Array>,
   };

@@ -33,5 +33,5 @@ export const peerService = {
 /** Header that accepts a stream of batches. Contains the encoded PeerIdentity of the answering member. */
 export const identityHeader = 'rollcall-identity-bin';
 
-/** Trailer of a refusal that names its sender. Contains an encoded PeerIdentity. */
+/** Trailer of a rejection that names its sender. Contains an encoded PeerIdentity. */
 export const refuserHeader = 'rollcall-refuser-bin';

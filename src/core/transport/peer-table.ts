@@ -191,7 +191,7 @@ export class PeerTable {
   }
 
   /**
-   * Only a refusal because of removal names its sender. The address may lead to another cluster that has removed a
+   * Only a rejection because of removal names its sender. The address may lead to another cluster that has removed a
    * member with the same id.
    */
   #judgeRefusal(peer: MemberId, reason: string, bytes: Uint8Array): void {

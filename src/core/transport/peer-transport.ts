@@ -61,10 +61,10 @@ export class PeerTransport implements Transport {
     this.#clock = options.clock;
     this.#random = options.random;
     this.#limits = { ...transportDefaults, ...options.limits };
-    assert(this.#limits.queueItemsMax <= batchItemsMax, 'more may wait than a batch may hold');
+    assert(this.#limits.queueItemsMax <= batchItemsMax, 'queueItemsMax exceeds batchItemsMax');
   }
 
-  /** Refusals and dropped batches since the start, by reason. */
+  /** Rejections and dropped batches since the start, by reason. */
   refusals(): ReadonlyMap<RefusalReason | DropReason, number> {
     return this.#counter.all();
   }
@@ -115,9 +115,9 @@ export class PeerTransport implements Transport {
 
   async sendSnapshot(to: MemberId, term: number, snapshot: LogBase, body: AsyncIterable<Uint8Array>): Promise<number> {
     const peer = this.#peers?.get(to);
-    if (peer === undefined || this.#stopping !== undefined) throw unavailable(`no way to member ${to}`);
+    if (peer === undefined || this.#stopping !== undefined) throw unavailable(`no connection to member ${to}`);
     if (!peer.link.connected) throw unavailable(`member ${to} is not connected`);
-    if (peer.sendingSnapshot) throw unavailable(`another snapshot is on its way to member ${to}`);
+    if (peer.sendingSnapshot) throw unavailable(`a snapshot is already being sent to member ${to}`);
     peer.sendingSnapshot = true;
     try {
       const head: SnapshotHead = { identity: this.#table.gate.identityFor(to), term, snapshot };
@@ -187,7 +187,7 @@ export class PeerTransport implements Transport {
     const endMs = this.#clock.monotonicMs() + graceMs;
     await this.#drained(graceMs);
     for (const peer of this.#allPeers) peer.link.close();
-    for (const stream of this.#incoming) stream.refuse(new PeerRefusal('stopping', 'this member stops'));
+    for (const stream of this.#incoming) stream.refuse(new PeerRefusal('stopping', 'this member is stopping'));
     await this.#wire.close(Math.max(0, endMs - this.#clock.monotonicMs()));
   }
 
@@ -227,7 +227,7 @@ export class PeerTransport implements Transport {
       return { kind: 'refuse', refusal: new PeerRefusal('wrong-certificate', text) };
     }
     if (this.#stopping !== undefined) {
-      return { kind: 'refuse', refusal: new PeerRefusal('stopping', 'this member stops') };
+      return { kind: 'refuse', refusal: new PeerRefusal('stopping', 'this member is stopping') };
     }
     if (this.#peers === undefined) {
       return { kind: 'refuse', refusal: new PeerRefusal('not-ready', 'this member is still starting') };
@@ -267,7 +267,7 @@ export class PeerTransport implements Transport {
     return incoming;
   }
 
-  /** This refusal concerns this member itself, so the owner must know. */
+  /** This rejection concerns this member itself, so the owner must know. */
   #tellOldCopy(refusal: PeerRefusal, identity: PeerIdentity | undefined): void {
     if (refusal.reason !== 'receiver-old-copy' || identity === undefined) return;
     this.#owner.onUnreachable(identity.memberId, refusal.message);
@@ -277,7 +277,7 @@ export class PeerTransport implements Transport {
     const chunks = new SnapshotChunks(stream, this.#clock, this.#limits);
     try {
       const head = await this.#snapshotHead(chunks, certified);
-      if (this.#receivingSnapshot) throw new PeerRefusal('snapshot-busy', 'another snapshot is coming in');
+      if (this.#receivingSnapshot) throw new PeerRefusal('snapshot-busy', 'already receiving another snapshot');
       this.#receivingSnapshot = true;
       try {
         return encodeSnapshotAnswer(await this.#hand(head, chunks));
@@ -299,7 +299,7 @@ export class PeerTransport implements Transport {
         this.#tellOldCopy(verdict.refusal, head.identity);
         throw verdict.refusal;
       case 'drop':
-        throw new PeerRefusal('earlier-life', 'the snapshot is for an earlier life of this member');
+        throw new PeerRefusal('earlier-life', 'the snapshot is for an earlier boot of this member');
       case 'accept':
         break;
     }
@@ -317,7 +317,7 @@ export class PeerTransport implements Transport {
 
   #answerForm(request: Uint8Array): Uint8Array {
     try {
-      if (this.#stopping !== undefined) throw new PeerRefusal('stopping', 'this member stops');
+      if (this.#stopping !== undefined) throw new PeerRefusal('stopping', 'this member is stopping');
       return encodeForm(this.#owner.onForm(decodeForm(request)));
     } catch (error) {
       const refusal = error instanceof WireError ? new PeerRefusal('malformed', error.message) : error;
@@ -327,7 +327,7 @@ export class PeerTransport implements Transport {
   }
 }
 
-/** The refusal that the sender of a snapshot gets. A broken invariant is not sent to anyone. */
+/** The rejection that the sender of a snapshot gets. A broken invariant is not sent to anyone. */
 function asRefusal(error: unknown): PeerRefusal {
   if (error instanceof PeerRefusal) return error;
   if (error instanceof WireError) return new PeerRefusal('malformed', error.message);

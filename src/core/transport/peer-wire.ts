@@ -33,7 +33,7 @@ export interface OutgoingEvents {
   /**
    * The stream has ended, on either side. No event follows.
    *
-   * @param refuser The encoded PeerIdentity of the refusing member, if the refusal names it.
+   * @param refuser The encoded PeerIdentity of the rejecting member, if the rejection names it.
    */
   onEnded(reason: string, refuser?: Uint8Array): void;
 }
@@ -53,9 +53,9 @@ export interface OutgoingMessages {
 export interface OutgoingSnapshot {
   /** Resolves when the next chunk may be written. Rejects if the stream has ended. One call at a time. */
   write(chunk: Uint8Array): Promise<void>;
-  /** Ends the stream. Resolves with the answer. */
+  /** Ends the stream. Resolves with the response. */
   finish(): Promise<Uint8Array>;
-  /** Rejects as soon as the stream ends without an answer. Never resolves. */
+  /** Rejects as soon as the stream ends without a response. Never resolves. */
   readonly failed: Promise<never>;
   /** Drops the stream at once. Has no effect after its end. */
   abort(reason: string): void;
@@ -69,7 +69,7 @@ export interface WireAcceptor {
   messages(stream: IncomingMessages): IncomingEvents;
   /**
    * A caller sends a snapshot. The iterator throws if the stream breaks; while nobody reads it, the sender waits.
-   * Resolves with the answer, or rejects with PeerRefusal.
+   * Resolves with the response, or rejects with PeerRefusal.
    */
   snapshot(chunks: AsyncIterable<Uint8Array>, certified?: MemberId): Promise<Uint8Array>;
   /** Throws PeerRefusal. */
@@ -79,7 +79,7 @@ export interface WireAcceptor {
 export interface IncomingMessages {
   /** The member that the caller's certificate names; undefined without TLS. */
   readonly certified?: MemberId | undefined;
-  /** Accepts the stream with this member's encoded PeerIdentity. Once. */
+  /** Accepts the stream with this member's encoded PeerIdentity. Call it only once. */
   accept(identity: Uint8Array): void;
   /** Ends the stream with a reason. Nothing more arrives from it. */
   refuse(refusal: PeerRefusal): void;

@@ -9,7 +9,7 @@ import type { PeerAddress, ProbeResult } from './types.ts';
 export class Peer {
   readonly link: PeerLink;
   readonly ends: StreamEnds;
-  /** As the log or the configuration says, or a caller itself. */
+  /** The address from the log or the configuration, or the one that a caller announced. */
   address: PeerAddress;
   /** The only stream from which batches are accepted. */
   incoming: IncomingBatches | undefined;
@@ -18,7 +18,7 @@ export class Peer {
   /** The first bytes of each batch to the peer. `heard` is the start for which they were encoded. */
   head: { readonly heard: object; readonly bytes: Uint8Array } | undefined;
   clientAddress = '';
-  /** Of the start that was heard last. */
+  /** The feature levels of the peer's latest known boot. */
   levels: LevelRange | undefined;
   lastHeardMs: number | undefined;
   sendingSnapshot = false;
@@ -59,7 +59,7 @@ export class Peer {
 
   /** The member is no longer a peer. */
   close(): void {
-    this.snapshot?.abort('the receiver is no peer any more');
+    this.snapshot?.abort('the receiver is no longer a peer');
     this.link.close();
   }
 }

@@ -29,9 +29,9 @@ export interface Envelope {
   readonly fromBoot: number;
 }
 
-/** What all messages have; `from` and `to` stand in the envelope. */
+/** The fields common to all messages; `from` and `to` are in the envelope. */
 type Head = Pick<Message, 'from' | 'to' | 'fromBoot' | 'toBoot' | 'term'>;
-/** Those that are sent in batches. */
+/** The messages that are sent in batches. */
 type SentMessage = Exclude<Message, SnapshotMessage>;
 type Kind = SentMessage['kind'];
 type Body<K extends Kind> = Omit<Extract<Message, { readonly kind: K }>, keyof Head | 'kind'>;
@@ -39,7 +39,7 @@ type Body<K extends Kind> = Omit<Extract<Message, { readonly kind: K }>, keyof H
 const readContext = protoMessage<ReadContext>(
   { member: id(1), boot: uint(2), counter: uint(3), patient: mark(4) },
   ({ boot, member }, { offset }) => {
-    // Refuses empty elements: a few bytes on the wire would become many objects in memory.
+    // Rejects empty elements: a few bytes on the wire would become many objects in memory.
     if (member === '' || boot === 0) throw new WireError('read context without member or boot', offset);
   },
 );
@@ -79,7 +79,7 @@ const bodies: { readonly [K in Kind]: ProtoMessage<Body<K>> } = {
   'timeout-now': protoMessage({ index: uint(1) }),
 };
 
-/** Their field numbers. */
+/** The field number of each kind. */
 const kinds: Readonly<Record<Kind, number>> = {
   'vote-request': 2,
   'vote-reply': 3,
@@ -180,13 +180,13 @@ export function decodeMessage(reader: WireReader, envelope: Envelope): Message {
     }
   }
   if (body === undefined || kind === undefined) throw new WireError('message of no known kind', reader.offset);
-  // The sender made the message in its present start: messages of earlier starts are lost with them.
+  // The sender made the message in its current start: messages of earlier starts are lost with them.
   if (fromBoot !== envelope.fromBoot) throw new WireError('message of another boot than its batch', reader.offset);
   const { from, to } = envelope;
   return { kind, from, to, fromBoot, toBoot, term, ...bodies[kind].read(body) } as Message;
 }
 
-/** A text of at most so many characters. */
+/** A string field of at most `lengthMax` characters. */
 export function id(number: number, lengthMax: number = idLengthMax): ProtoField<string> {
   return string(number, (reader) => {
     const text = reader.string();

@@ -7,7 +7,7 @@ type FoundCallback = (error: NodeJS.ErrnoException | null, found: LookupAddress[
 export type LookUp = (host: string, callback: FoundCallback) => void;
 
 /**
- * Looks up names, each only once at a time: concurrent callers share the answer. A lookup cannot be cancelled, and
+ * Looks up names, each only once at a time: concurrent callers share the response. A lookup cannot be cancelled, and
  * occupies one of the few threads that file syncs also need. If name servers are slow, repeated probes must not occupy
  * all threads.
  */

@@ -52,7 +52,7 @@ export async function sendSnapshot(
     watch.expect('no answer to the snapshot', limits.snapshotAnswerMsMax);
     return decodeSnapshotAnswer(await stream.finish());
   } catch (error) {
-    stream.abort('given up by the sender');
+    stream.abort('aborted by the sender');
     if (error instanceof SourceFailure) throw error.cause;
     throw unavailable(`snapshot not installed: ${messageOf(error)}`, error);
   } finally {
@@ -125,7 +125,7 @@ export class SnapshotChunks {
     } catch (error) {
       if (error instanceof RollcallError) throw error;
       if (error instanceof WireError) throw new PeerRefusal('malformed', error.message);
-      throw unavailable(`snapshot broke off: ${messageOf(error)}`, error);
+      throw unavailable(`snapshot interrupted: ${messageOf(error)}`, error);
     }
   }
 }

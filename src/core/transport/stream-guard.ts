@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts';
 
 type StreamHandler = (extraInterceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 type SessionHandler = (http2Server: unknown) => (session: ServerHttp2Session) => void;
-/** The status of a call that is refused before anything of it is read. */
+/** The status of a call that is rejected before anything of it is read. */
 export interface StreamRefusal {
   readonly code: status;
   readonly message: string;
@@ -13,14 +13,14 @@ export interface StreamRefusal {
 type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) => void;
 
 /**
- * Refuses compressed requests, and protects the process from streams that end before their call begins. A client may
+ * Rejects compressed requests, and protects the process from streams that end before their call begins. A client may
  * open a stream and reset it within one read of its socket. grpc-js (1.14.7) then answers a destroyed stream if it does
  * not know the method or content type, and HTTP/2 throws out of the event. This guard ignores such streams. Other
  * errors of HTTP/2 end only their stream. Errors of our own handlers pass.
  *
  * Call it before the first connection. It wraps a private method, and asserts that the installed version has it.
  *
- * @param refusal Returns why a call to this path is refused; undefined: it is accepted.
+ * @param refusal Returns why a call to this path is rejected; undefined: it is accepted.
  */
 export function guardStreams(
   server: Server,
@@ -43,7 +43,7 @@ export function guardStreams(
       // becomes a megabyte: 1.2 MB over 20 connections took 680 MB of a member's memory. Requests are small, so no
       // client needs compression.
       if (encoding !== undefined && encoding !== 'identity') {
-        return refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not taken' });
+        return refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
       }
       original.call(this, extraInterceptors, stream, headers);
     } catch (error) {
@@ -55,7 +55,7 @@ export function guardStreams(
 }
 
 /**
- * Keeps grpc-js from cutting running calls while a connection closes. Its keepalive still pings there, HTTP/2 refuses
+ * Keeps grpc-js from cutting running calls while a connection closes. Its keepalive still pings there, HTTP/2 rejects
  * the ping, and grpc-js takes that for a dead client. This guard answers such pings itself. TCP detects a client that
  * is really gone, or the connection is cut when the grace period is over.
  *

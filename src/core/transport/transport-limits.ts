@@ -10,20 +10,20 @@ export interface TransportLimits {
   readonly messageBytesMax: number;
   /** Bytes that the connection may hold unwritten. Later messages wait, and can still be combined into batches. */
   readonly unwrittenBytesMax: number;
-  /** From dialing until the peer accepts the stream. */
+  /** Timeout from dialing until the peer accepts the stream. */
   readonly connectMsMax: number;
   /**
    * When a peer appears, a running attempt has this long to be accepted. Then the link dials again, since the attempt
    * may lead elsewhere.
    */
   readonly wokenDialMsMax: number;
-  /** From the request for a probe to its result, including the lookup of the name. */
+  /** Timeout of a probe, including the name lookup. */
   readonly probeMsMax: number;
   /** If both streams of a peer end within this time, that is reported once. */
   readonly sameEndMsMax: number;
-  /** From a caller's new stream to its first batch. */
+  /** Timeout for the first batch on an incoming stream. */
   readonly firstBatchMsMax: number;
-  /** Callers that the log of this member does not name: see Transport.setPeers. */
+  /** Limit on callers that are not in this member's log: see Transport.setPeers. */
   readonly callersMax: number;
   /**
    * Wait before dialing again. It doubles from the minimum to the maximum, and half of it is random. After a stream
@@ -33,14 +33,12 @@ export interface TransportLimits {
   readonly backoffMsMax: number;
   /** Both sides give up a snapshot that makes no progress for this long. */
   readonly snapshotStallMsMax: number;
-  /** From the last byte of a snapshot to the answer that it is installed. */
+  /** Timeout from the last byte of a snapshot to the response that it is installed. */
   readonly snapshotAnswerMsMax: number;
   readonly snapshotChunkBytesMax: number;
-  /** From an accepted connection to its first call (gRPC only). */
+  /** Timeout for the first call on an accepted connection (gRPC only). */
   readonly silentMsMax: number;
-  /**
-   * After this silence a ping follows. Without an answer within the second time, the connection is closed (gRPC only).
-   */
+  /** Idle time before a ping, and the ping timeout after which the connection is closed (gRPC only). */
   readonly keepaliveMs: number;
   readonly keepaliveAnswerMsMax: number;
 }

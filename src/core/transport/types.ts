@@ -26,7 +26,7 @@ export interface PeerAddress {
   readonly directoryId: string;
 }
 
-/** A request or an answer between the serving sides of two members. The receiver owns `body`. */
+/** A request or a response between the serving sides of two members. The receiver owns `body`. */
 export interface Forwarded {
   readonly id: number;
   readonly answer: boolean;
@@ -81,26 +81,26 @@ export interface TransportHandlers {
   /** The peer has accepted a stream from this member. Its boot is known if it has sent anything. */
   onConnected(peer: MemberId): void;
   /**
-   * The stream to the peer broke or was refused, or the queue was full and a batch was dropped. A full queue is
+   * The stream to the peer broke or was rejected, or the queue was full and a batch was dropped. A full queue is
    * reported once until it is empty, and repeated failures with the same reason are reported once. A reason that starts
    * with `receiver-old-copy` means that this member itself runs on an old copy of its directory.
    */
   onUnreachable(peer: MemberId, reason: string): void;
   /**
-   * A stream from or to the present start of the peer has ended, and not because of this member. If both streams end
+   * A stream from or to the current start of the peer has ended, and not because of this member. If both streams end
    * together, as when a process dies, this is reported once. The peer may still live, and can be dialed at once. If it
    * was the stream to the peer, `onUnreachable` follows.
    */
   onStreamEnded(peer: MemberId, boot: number): void;
   /**
-   * A peer has refused this member because the cluster has removed it for good. Reported once, and only if the peer
+   * A peer has rejected this member because the cluster has removed it permanently. Reported once, and only if the peer
    * belongs to the same cluster and has its recorded directory.
    */
   onRemoved(by: MemberId, text: string): void;
   /** Resolves with the index that this member has then reached. Rejects to refuse the snapshot. One at a time. */
   onSnapshot(incoming: IncomingSnapshot): Promise<number>;
   /**
-   * The greatest index that the peer has acknowledged to this member as the leader of the present term; 0 if it does
+   * The greatest index that the peer has acknowledged to this member as the leader of the current term; 0 if it does
    * not lead. After a restart, the log of the peer must reach at least this index.
    */
   acknowledged(peer: MemberId): number;
@@ -121,7 +121,7 @@ export interface PeerStatus {
   /** When the last batch arrived from it, in monotonic ms; undefined before. */
   readonly lastHeardMs: number | undefined;
   readonly queuedBytes: number;
-  /** Batches that `send` has refused. */
+  /** Batches that `send` has rejected. */
   readonly droppedBatches: number;
 }
 
@@ -132,15 +132,15 @@ export interface PeerStatus {
  * It checks each incoming batch:
  * - The sender is a member of this cluster, with its recorded directory, and means this member.
  * - Its boot is not lower than one heard before, and its start id is the first one heard with this boot. Otherwise a
- * new stream is refused, and a late batch is dropped.
+ * new stream is rejected, and a late batch is dropped.
  * - After a restart, its log has everything that it had acknowledged to this leader. Otherwise it runs on an old copy,
- * and is refused.
+ * and is rejected.
  * - The batch is not for an earlier start of this member. Otherwise it is dropped.
  */
 export interface Transport {
   /** Listens, and resolves with the port. Before `setIdentity`, it only answers `Form`. */
   start(handlers: TransportHandlers): Promise<number>;
-  /** Sets the identity with which this member dials and sends from now on. Once. */
+  /** Sets the identity with which this member dials and sends from now on. Call it only once. */
   setIdentity(local: LocalIdentity, peers: readonly PeerAddress[]): void;
   /**
    * Replaces the peers, at any time after `setIdentity`. New peers are dialed. The streams of former peers end, their
@@ -152,7 +152,8 @@ export interface Transport {
    * send their address, they become *callers*: the transport treats them like peers while their stream is open. There
    * are at most `callersMax` of them.
    *
-   * @param removedIds Members that the cluster has removed for good. They learn so when they call. None may be a peer.
+   * @param removedIds Members that the cluster has removed permanently. They learn so when they call. None may be a
+   * peer.
    */
   setPeers(peers: readonly PeerAddress[], removedIds: readonly MemberId[]): void;
   /**

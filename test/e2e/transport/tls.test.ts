@@ -26,7 +26,7 @@ it('a member with the certificate of another is refused, and not spoken to', asy
   const [a, c] = await started(twin, 'a', 'c');
   if (a === undefined || c === undefined) throw new Error('no members');
   await twin.until('both to fail', () => a.reasons(c).length > 0 && c.reasons(a).length > 0);
-  expect(a.reasons(c).join()).toContain('that of member b');
+  expect(a.reasons(c).join()).toContain('certificate names member b');
   expect(c.reasons(a).join()).toContain('wrong-certificate');
   expect([a.isConnected(c), c.isConnected(a)]).toEqual([false, false]);
 });

@@ -17,7 +17,7 @@ describe('a gate whose peers change', () => {
     gate.record(fromB);
     gate.setPeers([], []);
     expect(gate.check(fromB, 'later').kind).toBe('refuse');
-    expect(refusalOf(gate, fromB).message).toBe('unknown-member: "b" is no member of this cluster');
+    expect(refusalOf(gate, fromB).message).toBe('unknown-member: "b" is not a member of this cluster');
     expect(() => gate.record(fromB)).toThrow(InvariantError);
     expect(gate.heardOf('b')).toMatchObject({ boot: 9, startId: 90 });
     gate.setPeers([b], []);

@@ -96,7 +96,7 @@ describe('the gate', () => {
     const verdict = one.check(fromB, 'open');
     if (verdict.kind !== 'refuse') throw new Error('two starts with one boot were let pass');
     expect(verdict.refusal.message).toBe(
-      'old-copy: member b speaks as boot 9, another start with that number was heard before: one of them has an old ' +
+      'old-copy: member b claims boot 9, another start with that number was heard before: one of them has an old ' +
         'copy of the directory; end it, and start the right one again',
     );
     expect(() => one.record(fromB)).toThrow(InvariantError);
