@@ -11,7 +11,7 @@ import { root } from '../../kit/project/project.ts';
 describe('SystemClock', () => {
   const clock = new SystemClock();
 
-  it('tells the time of day and a time that does not go back', () => {
+  it('returns wall time and monotonic time', () => {
     const beforeMs = Date.now();
     const wallMs = clock.wallMs();
     expect(wallMs).toBeGreaterThanOrEqual(beforeMs);
@@ -43,7 +43,7 @@ describe('SystemClock', () => {
     expect(fired).toEqual([]);
   });
 
-  it('refuses times that Node would turn into one millisecond', () => {
+  it('rejects times that Node would turn into one millisecond', () => {
     for (const ms of [-1, Number.NaN, timerMsMax + 1]) expect(() => clock.setTimer(ms, () => {})).toThrow(/timer of/);
     clock.setTimer(timerMsMax, () => {}).cancel();
   });
@@ -78,7 +78,7 @@ describe('SystemClock', () => {
     expect(order).toEqual(['timer', 'data', 'turn']);
   });
 
-  it('keeps no process alive for a timer without reference', () => {
+  it('lets the process exit while an unref timer is pending', () => {
     const module = JSON.stringify(join(root, 'src/base/system-clock.ts'));
     const script = `const { SystemClock } = await import(${module});
       new SystemClock().setTimer(600_000, () => {}, { unref: true });`;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 const pool = import.meta.resolve('../../../src/base/system-pool.ts');
 
-/** Runs in a process where others take the place of the operations that wake the pool: five are answered, then none. */
+/** Runs in a child process with mocked wake-up operations: the first five complete, the rest hang. */
 function wakesOf(work: string): { readonly answered: number; readonly silent: number } {
   const program = `
     import fs from 'node:fs';
@@ -28,19 +28,19 @@ function wakesOf(work: string): { readonly answered: number; readonly silent: nu
     ['--import', import.meta.resolve('tsx'), '--input-type=module', '--eval', program],
     { encoding: 'utf8' },
   );
-  // That the program ends at all shows that the timer does not hold it.
+  // The exit proves that the timer does not keep the process alive.
   return JSON.parse(ended.stdout) as { answered: number; silent: number };
 }
 
-it('hands the pool something all the time, and nothing more while four of it are not answered', () => {
+it('wakes the pool periodically, with at most four wake-ups in flight', () => {
   expect(wakesOf('keepPoolAwake(); await tenths(12);')).toEqual({ answered: 5, silent: 4 });
 });
 
-it('does so at rest as long as somebody waits for the pool', () => {
+it('keeps waking a resting pool while work is awaited', () => {
   expect(wakesOf('letPoolRest(); await awaitPool(tenths(12));')).toEqual({ answered: 5, silent: 4 });
 });
 
-it('lets a pool rest for which nobody waits', () => {
+it('does not wake a resting pool while no work is awaited', () => {
   const work = `const paused = pause(900);
     letPoolRest();
     await Promise.allSettled([awaitPool(pause(1)), awaitPool(Promise.reject(new Error('full')))]);

@@ -20,7 +20,7 @@ function writeProgram(code: string): void {
   writeFileSync(program, `${programFrame.begin}${code}${programFrame.end}`);
 }
 
-/** In a process of its own, as the launcher does; `then` may use `running`. */
+/** Runs the program in a child process, as the launcher does; `then` may use `running`. */
 function run(then = '', flags: readonly string[] = []): string {
   const code = `
     const running = require(${JSON.stringify(loader)}).runProgram(${JSON.stringify(program)});
@@ -33,15 +33,15 @@ const keep = "process.on('exit', () => require('node:fs').writeFileSync(`${file}
 const record = (): string => run(`const file = ${JSON.stringify(program)}; ${keep}`);
 
 describe('runProgram', () => {
-  it('runs what the cache was made for, and never the code of another source', () => {
+  it('uses the code cache only for the source that it was built from', () => {
     writeProgram("const say = () => process.stdout.write('one'); say();");
     expect([record(), hasCache(program), run()]).toEqual(['one', true, 'one']);
-    // V8 itself would take the code of a source that is as long.
+    // V8 alone would accept the cache for any source of the same length.
     writeProgram("const say = () => process.stdout.write('two'); say();");
     expect([hasCache(program), run()]).toEqual([false, 'two']);
   });
 
-  it('runs without a cache that is damaged, or made with other flags of V8', () => {
+  it('ignores a cache that is corrupt or was built with other V8 flags', () => {
     writeProgram("process.stdout.write('one');");
     record();
     expect(run('', ['--stack-size=900', '--no-opt'])).toBe('one');
@@ -53,7 +53,7 @@ describe('runProgram', () => {
     expect([hasCache(program), run()]).toEqual([false, 'one']);
   });
 
-  it('gives a program what a CommonJS module has, and its place in a stack', () => {
+  it('provides the CommonJS variables and correct stack positions', () => {
     writeFileSync(join(folder, 'beside.mjs'), 'export const name = "beside";');
     writeProgram(
       `const { basename } = require('node:path');

@@ -1,4 +1,4 @@
-// Whatever another cluster does, this one works on and names it.
+// However a remote cluster misbehaves, this one keeps working and reports it.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ function put(id: string, { service = 'web', port = 80, metadata = {} } = {}): ro
   return { kind: v1.WatchEventKind.WATCH_EVENT_KIND_PUT, instance: { spec } };
 }
 
-/** Answers its first watch with one good instance, and then does what it is told. */
+/** A fake remote that sends one valid instance to its first watch, and then runs `behave`. */
 async function remoteThat(name: string, behave: (send: (batch: Batch) => void, stream: Stream) => void): Promise<void> {
   const member = await FakeMember.start({
     unary: () => v1.WhoAmIResponse.encode({ identity: 'anonymous' }),
@@ -83,13 +83,13 @@ it.each<[string, RegExp, Parameters<typeof remoteThat>[1]]>([
       }
     },
   ],
-])('a remote that answers wrongly (%s) leaves its last good instances', async (name, problem, behave) => {
+])('keeps the last good instances after an invalid response (%s)', async (name, problem, behave) => {
   await remoteThat(name, behave);
   await expectNamed(name, problem);
   expect((await here.client.resolve('web', { cluster: name })).endpoints).toMatchObject([{ id: `${name}/good` }]);
 });
 
-it('a remote that hangs', async () => {
+it('reports a remote that hangs', async () => {
   const member = await FakeMember.start({ unary: () => 'hang' });
   onTestFinished(() => member.kill());
   await here.client.setRemote('silent', { servers: [member.address] });
@@ -97,7 +97,7 @@ it('a remote that hangs', async () => {
   await expect.poll(() => here.cluster.logTail('a'), soon).toMatch(/silent.*a remote cluster is unreachable/);
 });
 
-it('a remote whose certificate has expired', async () => {
+it('reports a remote whose certificate has expired', async () => {
   const folder = new ClusterFolder(join(here.directory, 'old'), Date.now() - 3 * 365 * 86_400_000);
   await folder.addAuthorities();
   const files = await folder.addMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, [], []);
@@ -111,7 +111,7 @@ it('a remote whose certificate has expired', async () => {
   await expectNamed('old', /expired/);
 });
 
-it('a remote that is this cluster', async () => {
+it('reports a remote that points to the local cluster', async () => {
   await here.client.setRemote('mirror', { servers: [here.address] });
   await expectNamed('mirror', /members of this cluster/);
 });

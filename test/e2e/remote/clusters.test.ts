@@ -74,7 +74,7 @@ describe('a service in another cluster', () => {
     expect(JSON.stringify((await xds.next()).resources()).match(/"portValue":\d+/g)).toEqual(['"portValue":2']);
   });
 
-  it('is followed only after a question, and a watch sees its changes', async () => {
+  it('is watched only after the first query, and its changes reach watchers', async () => {
     await Promise.all([us.put('asked', 1), us.put('other', 1)]);
     const set = here.client.watchSet({ service: 'asked', cluster: 'us' });
     onTestFinished(() => set.close());
@@ -85,7 +85,7 @@ describe('a service in another cluster', () => {
     expect(remotes.find(({ name }) => name === 'us')).toMatchObject({ services: ['default/asked'], problem: '' });
   });
 
-  it('is refused if that cluster does not allow it, or is not known', async () => {
+  it('is rejected if that cluster does not allow it, or is not known', async () => {
     await eu.put('secret', 1);
     await expect(here.run('resolve', 'secret', '--cluster', 'eu', '--timeout', '3s')).rejects.toThrow(
       /cluster eu: token:home has no right/,
@@ -95,7 +95,7 @@ describe('a service in another cluster', () => {
 });
 
 describe('a fallback', () => {
-  it('gives away the part of each missing instance, and takes it back step by step', async () => {
+  it('sends the share of missing instances to remotes, and takes it back gradually', async () => {
     await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
     await Promise.all([eu.put('web-shop', 11), us.put('web-shop', 21), us.put('web-shop', 22), us.put('web-shop', 23)]);
     await here.run('fallback', 'web-shop', 'eu', 'us', '--at-least', '4');
@@ -114,7 +114,7 @@ describe('a fallback', () => {
     await expect.poll(async () => (await percentsOf('web-shop'))?.[1], soon).toBeLessThan(60);
   });
 
-  it('leads calls past a cluster that is cut off, whose last instances stay with their age', async () => {
+  it('routes around a partitioned cluster, and keeps its last instances with their age', async () => {
     const [own, inUs, inEu] = [await serve('home'), await serve('us'), await serve('eu')];
     await Promise.all([here.put('web-cart', own), us.put('web-cart', inUs), eu.put('web-cart', inEu)]);
     const call = async (): Promise<string> => (await here.client.fetch('web-cart', '/')).text();
@@ -127,7 +127,7 @@ describe('a fallback', () => {
     await expect.poll(call, soon).toBe('us');
     us.cluster.signal('a', 'SIGSTOP');
     onTestFinished(() => us.cluster.signal('a', 'SIGCONT'));
-    // More calls hang than the budget of retries pays for.
+    // More calls hang than the retry budget allows.
     const hanging = Array.from({ length: 100 }, async () =>
       (await here.client.fetch('web-cart', '/hang-in-us')).text(),
     );
@@ -156,7 +156,7 @@ async function gatewayOf(place: Place, settings: object): Promise<number> {
   return (await gateway.start()).port;
 }
 
-it('a cluster behind a gateway is called through the own gateway alone, with TLS and a token', async () => {
+it('a cluster behind a gateway is called only through the local gateway, with TLS and a token', async () => {
   const chatty = await ChattyService.start();
   onTestFinished(() => chatty.kill());
   await Promise.all([us.put('web', await serve('far')), us.put('greeter', chatty.port, {}, 'grpc')]);
@@ -181,7 +181,7 @@ it('a cluster behind a gateway is called through the own gateway alone, with TLS
 });
 
 describe('limits', () => {
-  it('remoteSetsMax and remoteListedMax: more questions and services are answered, and not all named', async () => {
+  it('serves more queries than remoteSetsMax, and lists at most remoteListedMax services', async () => {
     await us.put('many', 1, { zone: 'z7' });
     for (let i = 0; i <= apiBounds.remoteSetsMax; i++) {
       const { endpoints } = await here.client.resolve('many', { cluster: 'us', filter: { zones: [`z${i}`] } });
@@ -192,7 +192,7 @@ describe('limits', () => {
     expect(remotes.find(({ name }) => name === 'us')?.services).toHaveLength(apiBounds.remoteListedMax);
   });
 
-  it('remotesMax and remoteCaBytesMax: the largest records are taken, and survive a restart', async () => {
+  it('accepts records at remotesMax and remoteCaBytesMax, and keeps them across a restart', async () => {
     const one = readFileSync(eu.caFile, 'utf8');
     const ca = one.repeat(Math.floor(apiBounds.remoteCaBytesMax / one.length)).padEnd(apiBounds.remoteCaBytesMax, '\n');
     const servers = Array.from({ length: 9 }, () => eu.address);

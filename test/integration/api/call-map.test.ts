@@ -28,7 +28,7 @@ function open(level = 8) {
 const many = (count: number, from = 0): CallDigest[] =>
   Array.from({ length: count }, (_, i) => digest(`s${from + i}`, { calls: 1 }));
 
-describe('the map', () => {
+describe('the service map', () => {
   it('adds up the last report of each program', async () => {
     const { map, report } = open();
     await report(1, 'shop', [digest('pay', { calls: 999 })]);
@@ -43,7 +43,7 @@ describe('the map', () => {
     for (const name of ['shop', 'pay']) expect((await map(name)).arrows).toMatchObject([{ target: 'default/pay' }]);
   });
 
-  it('forgets a program that reports no more', async () => {
+  it('forgets a program that stops reporting', async () => {
     const { clock, map, report } = open();
     expect(await report(1, 'shop', [digest('pay')])).toBe(apiBounds.mapReportMsMin);
     clock.advance(apiBounds.mapReportMsMin);
@@ -52,14 +52,14 @@ describe('the map', () => {
     expect((await map()).arrows).toEqual([]);
   });
 
-  it('lets many programs report less often', async () => {
+  it('lengthens the report interval when there are many programs', async () => {
     const { report } = open();
     const programs = 10 * apiBounds.mapReportsPerSecond;
     for (let port = 0; port < programs; port++) await report(port, 'shop', [digest('pay')]);
     expect(await report(programs, 'shop', [digest('pay')])).toBe(10_000);
   });
 
-  it('keeps a bounded number of digests, and shows the arrows with errors first', async () => {
+  it('limits the number of digests, and prefers edges with errors', async () => {
     const { clock, map, report } = open();
     const { mapArrowsMax, mapDigestsMax, mapDigestsPerReportMax: each } = apiBounds;
     await report(0, 'zoo', [digest('sick', { calls: 1, errors: 1 }), ...many(each - 1)]);
@@ -72,7 +72,7 @@ describe('the map', () => {
     await report(-1, 'shop', many(1));
   });
 
-  it('can be answered whatever numbers clients report', async () => {
+  it('can be encoded even if clients report extreme numbers', async () => {
     const { map, report } = open();
     const largest = { calls: 2 ** 32 - 1, errors: 2 ** 32 - 1, totalUs: 2 ** 53 - 1, slowestUs: 2 ** 53 - 1 };
     const digests = [digest('pay', largest), digest('cart', { ...largest, calls: 1, errors: 0 })];
@@ -81,7 +81,7 @@ describe('the map', () => {
     expect(arrows).toMatchObject([{ meanUs: 2 ** 53 - 1 }, { callsPerMinute: 2 ** 53 - 1 }]);
   });
 
-  it('remembers a bounded number of connections that renew', async () => {
+  it('limits the number of tracked lease-renewing connections', async () => {
     const { double, map } = open();
     const lifetime = { kind: 'ttl', ttlMs: 60_000 } as const;
     double.register('web-1', {}, lifetime);
@@ -96,7 +96,7 @@ describe('the map', () => {
     expect((await map()).arrows).toMatchObject([{ caller: '' }]);
   });
 
-  it('is not asked of members that do not know it', async () => {
+  it('needs feature level 8', async () => {
     await expect(open(7).map()).rejects.toThrow('needs feature level 8');
   });
 });
@@ -107,7 +107,7 @@ it.each<[rollcall.v1.ReportCallsRequest.$Properties, string]>([
   [{ digests: [{}] }, 'digests[0].service'],
   [{ digests: [{ service: 'a' }, { service: 'a', namespace: 'default' }] }, 'digests[1].service'],
   [{ digests: [{ service: 'a', calls: 1, errors: 2 }] }, 'digests[0].errors'],
-])('a report with %j is refused for %s', (request, field) => {
+])('a report with %j is rejected for %s', (request, field) => {
   const bytes = v1.ReportCallsRequest.encode({ intervalMs: 1, ...request }).finish();
   expect(() => parseReportCalls(bytes)).toThrow(expect.objectContaining({ message: expect.stringContaining(field) }));
 });

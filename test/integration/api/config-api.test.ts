@@ -20,7 +20,7 @@ afterAll(async () => {
 });
 
 describe('a key', () => {
-  it('has a value with versions, and who made them', async () => {
+  it('records the versions of its value and their authors', async () => {
     const { config } = client;
     expect(await config.put('web/timeout', '5s', { reason: 'slow disks' })).toMatchObject({
       version: 1,
@@ -47,7 +47,7 @@ describe('a key', () => {
     });
   });
 
-  it('shows all its versions, also those that need several answers', async () => {
+  it('returns its whole history, even across several pages', async () => {
     const { config } = client;
     for (const text of ['a', 'b', 'c', 'd', 'e']) await config.put('large', text.repeat(400 * 1024));
     const { entries } = await config.history('large');
@@ -60,7 +60,7 @@ describe('a key', () => {
     ]);
   });
 
-  it('is written only under its conditions', async () => {
+  it('is written only if the conditions hold', async () => {
     const { config } = client;
     await config.put('conditions', 'a', { ifAbsent: true });
     await expect(config.put('conditions', 'b', { ifAbsent: true })).rejects.toMatchObject({
@@ -73,7 +73,7 @@ describe('a key', () => {
     expect(await config.put('conditions', 'b', { ifVersion: 1 })).toMatchObject({ version: 2 });
   });
 
-  it('comes back after it was deleted', async () => {
+  it('can be restored after deletion', async () => {
     const { config } = client;
     await config.put('precious', 'gold');
     expect(await config.delete('precious')).toMatchObject({ existed: true });
@@ -83,7 +83,7 @@ describe('a key', () => {
     expect((await config.get('precious')).entry?.text).toBe('gold');
   });
 
-  it('goes back to an earlier version, and to none that is unknown', async () => {
+  it('rolls back to an earlier version, but not to an unknown one', async () => {
     const { config } = client;
     for (const value of ['1', '2', '3']) await config.put('steps', value);
     expect(await config.rollback('steps')).toMatchObject({ version: 4 });
@@ -94,7 +94,7 @@ describe('a key', () => {
   });
 });
 
-it('a transaction makes one of two lists of changes, as its comparisons say', async () => {
+it('a transaction runs one of two branches, depending on its comparisons', async () => {
   const { config } = client;
   await config.put('a', '1');
   const swap = {
@@ -118,12 +118,12 @@ it('a list has all keys of a prefix in order, whatever their size is', async () 
   expect(entries.every((entry) => entry.value.length === value.length)).toBe(true);
 });
 
-it('a watch with an invalid prefix is refused, and the member goes on', async () => {
+it('a watch with an invalid prefix is rejected, and the member keeps serving', async () => {
   await expect(client.config.watch({ prefix: 'a b' }).next()).rejects.toMatchObject({ reason: 'INVALID_FIELD' });
   expect(await client.config.put('after', '1')).toMatchObject({ version: 1 });
 });
 
-it('a watch has every key at first, then each change, and goes on after an outage', async () => {
+it('a watch sends a snapshot, then each change, and resumes after an outage', async () => {
   const { config } = client;
   await config.put('watched/a', '1');
   const watch = config.watch({ prefix: 'watched/' });

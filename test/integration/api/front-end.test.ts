@@ -28,7 +28,7 @@ function frontEnd(view: ServiceView): Server {
   return createServer((socket) => void serve(socket));
 }
 
-it('a front end from outside answers what can be called, and every change', async () => {
+it('a custom front end can serve callable instances and their changes', async () => {
   const cluster = new MemoryCluster();
   await cluster.startAll();
   await cluster.leader();

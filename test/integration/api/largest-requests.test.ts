@@ -39,13 +39,13 @@ const key = keyOf(0);
 const cause = { reason: longest, requestId: 'r'.repeat(64) };
 const number = Number.MAX_SAFE_INTEGER;
 
-/** An instance of so many bytes, most of them in a field that this version does not know. */
+/** An instance of this many bytes, most of them in a field that this version does not know. */
 function specOf(i: number, bytes: number, endpoint: rollcall.v1.IEndpoint = plainEndpoint): Buffer {
   const known = v1.InstanceSpec.encode({ ...keyOf(i), endpoints: [endpoint] }).finish();
   return Buffer.concat([known, filler(bytes - known.length)]);
 }
 
-/** An unknown field of so many bytes. */
+/** An unknown field of this many bytes. */
 function filler(bytes: number): Uint8Array {
   const headBytes = bytes < 131 ? 3 : bytes < 16_388 ? 4 : 5;
   const filled = new WireWriter().bytesPresent(100, new Uint8Array(bytes - headBytes)).finish();
@@ -90,7 +90,7 @@ function txn(field: 'then' | 'otherwise'): Uint8Array {
   return bytes;
 }
 
-/** Rules without a namespace, which the member adds, and one as long as there is room. */
+/** Rules without a namespace, which the member adds, and one that fills the remaining space. */
 function role(): Uint8Array {
   const rules = Array.from({ length: 99 }, (_, i) => ({ verbs: [1, 2, 3, 4, 5], service: `s${i}*` }));
   const request = (last: number): Uint8Array =>
@@ -106,7 +106,7 @@ const configKey = { namespace: place.namespace, key: 'k'.repeat(512) };
 const lock = { namespace: place.namespace, name: 'l'.repeat(512), leaseId: number };
 const selector = { version: '\u{ffff}'.repeat(42) };
 
-/** By method; behind a space: which of several requests. */
+/** Keyed by method, optionally followed by a space and a variant name. */
 const requests: Readonly<Record<string, Uint8Array>> = {
   Register: register(plainEndpoint, specBytesMax),
   'Register without an address': register({ ...plainEndpoint, address: '' }, specBytesMax - 12),
@@ -142,7 +142,7 @@ const requests: Readonly<Record<string, Uint8Array>> = {
   RemoveMember: v1.RemoveMemberRequest.encode({ memberId: 'c', reason: longest }).finish(),
 };
 
-/** All methods without a stream on one member, with a real state. */
+/** All unary methods on one member, with a real state. */
 function setUp() {
   const config = new ConfigDouble();
   const { replica } = config;
@@ -197,30 +197,33 @@ describe('the largest request', () => {
     PutRole: 'role',
   };
 
-  it.each(Object.entries(requests))('of %s becomes a command, or is refused by its field', async (title, bytes) => {
-    const { calls, fatal, replica } = setUp();
-    const [method = ''] = title.split(' ');
-    const outcome = await calls.run(method, bytes, caller, { on: () => undefined }).then(
-      () => undefined,
-      (error: unknown) => error as RollcallError,
-    );
-    expect(fatal).toEqual([]);
-    const field = refused[title];
-    if (field !== undefined) {
-      expect(outcome).toMatchObject({ reason: 'INVALID_FIELD', field });
-      expect(outcome?.message).toMatch(/at most 1048576 are allowed; split it into several requests$/);
-      return;
-    }
-    const [membershipCause] = replica.admin.causes;
-    if (membershipCause !== undefined) {
-      const voter = { id: 'a', directoryId: '0'.repeat(32), peerAddress: 'a:1' };
-      const membership = { voters: [voter], outgoing: [], learners: [], learnersNext: [], removedIds: [] };
-      expect(encodeMembership(membership, membershipCause).length).toBeGreaterThan(3 * 256);
-      return;
-    }
-    const command = must(replica.commands[0], 'a command');
-    expect(encodeCommand(command).length).toBeLessThan(frameBytesMax / 2);
-  });
+  it.each(Object.entries(requests))(
+    'of %s becomes a command, or is rejected with a field error',
+    async (title, bytes) => {
+      const { calls, fatal, replica } = setUp();
+      const [method = ''] = title.split(' ');
+      const outcome = await calls.run(method, bytes, caller, { on: () => undefined }).then(
+        () => undefined,
+        (error: unknown) => error as RollcallError,
+      );
+      expect(fatal).toEqual([]);
+      const field = refused[title];
+      if (field !== undefined) {
+        expect(outcome).toMatchObject({ reason: 'INVALID_FIELD', field });
+        expect(outcome?.message).toMatch(/at most 1048576 are allowed; split it into several requests$/);
+        return;
+      }
+      const [membershipCause] = replica.admin.causes;
+      if (membershipCause !== undefined) {
+        const voter = { id: 'a', directoryId: '0'.repeat(32), peerAddress: 'a:1' };
+        const membership = { voters: [voter], outgoing: [], learners: [], learnersNext: [], removedIds: [] };
+        expect(encodeMembership(membership, membershipCause).length).toBeGreaterThan(3 * 256);
+        return;
+      }
+      const command = must(replica.commands[0], 'a command');
+      expect(encodeCommand(command).length).toBeLessThan(frameBytesMax / 2);
+    },
+  );
 
   it('of a session becomes a command', () => {
     const operation = (spec: Uint8Array): Uint8Array =>

@@ -101,13 +101,13 @@ function list(api: ReplicatedTrafficApi, wish: rollcall.v1.ListWatchersRequest.$
   return api.listWatchers(parseListWatchers(bytes), caller);
 }
 
-/** `member identity revision` of each. */
+/** Formats each watcher as `member identity revision`. */
 function printed({ watchers }: ListWatchersAnswer): string[] {
   return watchers.map((one) => `${one.member} ${one.identity} ${one.acknowledgedRevision}`);
 }
 
 describe('ListWatchers', () => {
-  it('names the watchers of all members with what they have acknowledged, and members that are silent', async () => {
+  it('lists the watchers of all members with their acks, and the unresponsive members', async () => {
     const { cluster, leader, memberOf } = await startCluster();
     await cluster.outcome(cluster.register('a', 'i1'));
     await cluster.run(500);
@@ -127,7 +127,7 @@ describe('ListWatchers', () => {
     await cluster.stop();
   });
 
-  it('has at most watchersPerMemberMax of a member, those that lag', async () => {
+  it('returns at most watchersPerMemberMax per member, preferring lagging ones', async () => {
     const { api, replica } = new TrafficDouble();
     const { watchersPerMemberMax } = apiBounds;
     replica.driver.register('s', 'i1');
@@ -140,7 +140,7 @@ describe('ListWatchers', () => {
   });
 });
 
-it('Explain gathers what all members know: ages of leases from the leader, checks from those that check', async () => {
+it('Explain collects lease ages from the leader and check results from the checking members', async () => {
   const { cluster, leader, memberOf } = await startCluster();
   const name = { namespace: 'default', service: 's', id: 'i1' };
   const spec = v1.InstanceSpec.encode(name).finish();
@@ -164,7 +164,7 @@ it('Explain gathers what all members know: ages of leases from the leader, check
   await cluster.stop();
 });
 
-it('an answer has those that lag most if there are too many watchers for 4 MiB', () => {
+it('keeps the most lagging watchers if the response would exceed 4 MiB', () => {
   const long = { identity: 'i'.repeat(256), member: 'm'.repeat(128), origin: 'o'.repeat(64), obeysRoutes: true };
   const header = { revision: 1, member: 'a', clusterId: 'c', consistency: 'linearizable', ageMs: 0 } as const;
   const watchersOf = (count: number) =>

@@ -30,7 +30,7 @@ async function listed(name: string): Promise<ListedLock | undefined> {
 const queueOf = (name: string, length: number): Promise<true> =>
   waitFor(`${length} to wait`, 10_000, async () => (await listed(name))?.waiting === length || undefined);
 
-it('a lock goes to one after the other, with greater tokens', async () => {
+it('grants a lock in order, with increasing fencing tokens', async () => {
   const first = await client.lock('report', { reason: 'host-1' });
   expect(first.remainingMs).toBeGreaterThan(5_000);
   const second = other.lock('report', { reason: 'host-2' });
@@ -51,7 +51,7 @@ it('a lock goes to one after the other, with greater tokens', async () => {
   await waitFor('no lock', 10_000, async () => (await listed('report')) === undefined || undefined);
 });
 
-it('whoever does not wait, or waits in vain, learns who has the lock and leaves nothing behind', async () => {
+it('a failed or timed-out lock request names the holder and leaves nothing behind', async () => {
   const lock = await client.lock('taken', { reason: 'host-1' });
   for (const waitMs of [0, 50]) {
     await expect(other.lock('taken', { waitMs })).rejects.toMatchObject({
@@ -68,7 +68,7 @@ it('whoever does not wait, or waits in vain, learns who has the lock and leaves 
   await lock.unlock();
 });
 
-it('a lock of a client that is closed, or whose lease has ended, is lost and passes on', async () => {
+it('a lock passes on when its client closes or its lease ends', async () => {
   const gone = new RollcallClient({ servers: registry.address });
   const lock = await gone.lock('left', { ttlMs: 1_000 });
   const waits = client.lock('left');
@@ -85,7 +85,7 @@ it('a lock of a client that is closed, or whose lease has ended, is lost and pas
   expect(next.remainingMs).toBe(0);
 });
 
-it('a lock is lost while nobody renews it, before its lease can have ended', async () => {
+it('a client that cannot renew considers its lock lost before the lease can expire', async () => {
   const lock = await client.lock('cut', { ttlMs: 3_000 });
   const isLost = new Promise<number>((resolve) => {
     lock.lost.addEventListener('abort', () => resolve(lock.remainingMs));
@@ -98,14 +98,14 @@ it('a lock is lost while nobody renews it, before its lease can have ended', asy
   await next.unlock();
 });
 
-it('wrong names and times are refused with their field', async () => {
+it('invalid names and times are rejected with a field error', async () => {
   await expect(client.lock('')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
   await expect(client.lock('a b')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
   await expect(client.lock('a', { ttlMs: 5 })).rejects.toMatchObject({ field: 'ttlMs' });
   await expect(client.lock('a', { waitMs: -1 })).rejects.toMatchObject({ field: 'waitMs' });
 });
 
-it('many locks, views and watches of one client leave no listener behind that Node would warn of', async () => {
+it('many locks, views and watches on one client cause no listener leak warning', async () => {
   const warnings: Error[] = [];
   const onWarning = (warning: Error): void => void warnings.push(warning);
   process.on('warning', onWarning);

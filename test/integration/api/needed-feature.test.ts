@@ -1,4 +1,4 @@
-// What members of older versions could not take: services with "_", at which they would halt, and the port 0.
+// Input that older members cannot handle: service names with "_", which would halt them, and port 0.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import {
@@ -48,7 +48,7 @@ function doubleAt(level: number): Double {
   return Object.assign(double, { registry });
 }
 
-/** One write over a session of its own: what the stream answers, or ends with. */
+/** Sends one write over a new session, and returns the stream's response or error. */
 function writeOf(
   { replica }: TrafficDouble,
   operation: rollcall.v1.SessionOperation.$Properties,
@@ -145,13 +145,13 @@ const writes: readonly [what: string, field: string, write: (double: Double) => 
   ],
 ];
 
-/** What the log would get, opened sessions left out. */
+/** The proposed commands, except those that open sessions. */
 function named({ replica }: TrafficDouble): string[] {
   return replica.commands.map(({ body }) => JSON.stringify(body)).filter((body) => body.includes(service));
 }
 
 describe.each(writes)('%s', (what, field, write) => {
-  it('refuses a service with "_" while a member runs an older version, and proposes nothing', async () => {
+  it('rejects a service with "_" while a member runs an older version, and proposes nothing', async () => {
     const double = doubleAt(7);
     await expect(write(double)).rejects.toMatchObject({
       reason: 'INVALID_FIELD',
@@ -163,7 +163,7 @@ describe.each(writes)('%s', (what, field, write) => {
     expect(named(double)).toEqual([]);
   });
 
-  it('takes it as any other once the level has risen', async () => {
+  it('accepts such a service once the feature level has risen', async () => {
     const double = doubleAt(8);
     const refused = await write(double).then(
       () => '',
@@ -174,7 +174,7 @@ describe.each(writes)('%s', (what, field, write) => {
   });
 });
 
-it('is read at any level, and so is the beginning of its name', async () => {
+it('a service with "_" can be read by name or prefix at any feature level', async () => {
   const { api, registry } = doubleAt(7);
   const found = await registry.discover(parseDiscover(v1.DiscoverRequest.encode({ service }).finish()), caller);
   expect(found).toMatchObject({ known: false, views: [] });
@@ -193,7 +193,7 @@ describe('an instance without a port', () => {
   const register = ({ registry }: Double): Promise<unknown> =>
     registry.register({ spec, lifetime, ...conditions, requestId: '' }, caller);
 
-  it('is refused while a member runs an older version, which would call port 0', async () => {
+  it('is rejected while a member runs an older version, which would call port 0', async () => {
     const double = doubleAt(7);
     const field = 'endpoints[0].port';
     await expect(register(double)).rejects.toMatchObject({

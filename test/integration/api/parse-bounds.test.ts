@@ -1,4 +1,4 @@
-// Every bound at its edge: the limit is taken, one more is refused by the field's name.
+// Boundary tests: a value at the limit is accepted, and one above it is rejected with a field error.
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import {
@@ -33,7 +33,7 @@ import {
 const { v1 } = rollcall;
 type Spec = rollcall.v1.IInstanceSpec;
 
-/** Values without a name. */
+/** Casts that allow undefined enum values. */
 const status = (value: number): rollcall.v1.InstanceStatus => value as rollcall.v1.InstanceStatus;
 const consistency = (value: number): rollcall.v1.Consistency => value as rollcall.v1.Consistency;
 
@@ -93,7 +93,7 @@ const specEdges: readonly [field: string, ok: Spec, refused: Spec][] = [
 
 describe('an instance spec', () => {
   for (const [field, ok, refused] of specEdges) {
-    it(`${field}: ${JSON.stringify(refused).slice(0, 60)}`, () => {
+    it(`${field}: ${JSON.stringify(rejected).slice(0, 60)}`, () => {
       expect(fieldOf(() => checkSpec(specBytes(ok)))).toBe('');
       expect(fieldOf(() => checkSpec(specBytes(refused)))).toBe(`instance.${field}`);
       // A registration may leave out some of it: see choose-spec.test.ts.
@@ -113,7 +113,7 @@ describe('an instance spec', () => {
     expect(portless(endpoint({ port: 65_536 }))).toBe('instance.endpoints[0].port');
   });
 
-  it('has a size, also where the fields are unknown ones', () => {
+  it('has a size limit that includes unknown fields', () => {
     const known = specBytes();
     const unknown = (bytes: number): Uint8Array => {
       const head = [0xa2, 0x06, (bytes & 0x7f) | 0x80, ((bytes >> 7) & 0x7f) | 0x80, bytes >> 14];
@@ -124,7 +124,7 @@ describe('an instance spec', () => {
     expect(fieldOf(() => checkSpec(unknown(room + 1)))).toBe('instance');
   });
 
-  it('takes everything at its bound at once', () => {
+  it('may have all fields at their limits at once', () => {
     const fullEndpoint = { name: a(62), protocol: a(32), address: host(253), port: 65_535 };
     const full: Spec = {
       namespace: a(128),
@@ -198,15 +198,15 @@ describe('an address', () => {
     'ff02::1',
   ]);
   for (const address of taken) {
-    it(`takes ${address}`, () => expect(refusalOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(''));
+    it(`accepts ${address}`, () => expect(refusalOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(''));
   }
   for (const address of refused) {
-    it(`refuses ${JSON.stringify(address)}`, () => {
+    it(`rejects ${JSON.stringify(address)}`, () => {
       expect(fieldOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe('instance.endpoints[0].address');
     });
   }
   for (const address of notCallable) {
-    it(`refuses ${address}, which nobody can call`, () => {
+    it(`rejects ${address}, which nobody can call`, () => {
       expect(refusalOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(
         `instance.endpoints[0].address: is "${address}", which nobody can connect to, ` +
           'must be the address of one machine',
@@ -333,7 +333,7 @@ describe('requests', () => {
     expect(refusalOf(() => parseStatus(filled))).toBe('');
   });
 
-  it('say what was found and what is allowed', () => {
+  it('get errors that state the actual and the allowed value', () => {
     expect(refusalOf(() => checkSpec(specBytes(endpoint({ port: 70_000 }))))).toBe(
       'instance.endpoints[0].port: is 70000, must be 1 to 65535',
     );

@@ -50,7 +50,7 @@ describe('the health check of a spec', () => {
     [{ kind: CHECK_KIND_HTTP, tls: true, tlsName: '10.0.0.1' }, 'tls_name: is "10.0.0.1", must be an RFC 1123 host'],
     [{ kind: CHECK_KIND_HTTP, method: 'GET / HTTP/1.1' }, 'method: is "GET / HTTP/1.1", must consist of letters'],
     [{ kind: CHECK_KIND_TCP, timeoutMs: 2_000, intervalMs: 1_000 }, 'timeout_ms: is 2000, must be at most'],
-  ])('is refused: %j', (check, problem) => {
+  ])('is rejected: %j', (check, problem) => {
     expect(refusal(check)).toContain(`instance.check.${problem}`);
   });
 
@@ -68,7 +68,7 @@ describe('the health check of a spec', () => {
     [{ name: 'a', value: 'b\n' }, 'value: '],
     [{ name: 'a', value: 'b\0' }, 'value: '],
     [{ name: 'a', value: 'ä' }, 'value: '],
-  ])('is refused with the header %j', (header, problem) => {
+  ])('is rejected with the header %j', (header, problem) => {
     const headers = [{ name: 'fine' }, header];
     expect(refusal({ kind: CHECK_KIND_HTTP, headers })).toContain(`instance.check.headers[1].${problem}`);
   });
@@ -85,7 +85,7 @@ describe('the health check of a spec', () => {
     for (const kind of [CHECK_KIND_TTL, CHECK_KIND_HOST]) expect(refused({ kind })).toBe('');
   });
 
-  it('may be one of several, each with its place in errors', () => {
+  it('may be one of several, and errors give its index', () => {
     const check = { kind: CHECK_KIND_TTL };
     const of = (spec: rollcall.v1.InstanceSpec.$Properties): string => refusalOf(() => checkSpec(specBytes(spec)));
     expect(of({ check, moreChecks: [{ kind: CHECK_KIND_TCP }, { kind: CHECK_KIND_HOST, port: 1 }] })).toBe('');
@@ -94,7 +94,7 @@ describe('the health check of a spec', () => {
   });
 
   it.each(['169.254.169.254', '::ffff:169.254.1.1', 'fe80::1', '100.100.100.200'])(
-    'is refused for %s, which no member checks',
+    'is rejected for %s, which no member checks',
     (address) => {
       expect(refusal({ kind: CHECK_KIND_TCP }, address)).toMatch(
         /^instance\.endpoints\[0\]\.address: is ".+" \(.+\), which members do not check; leave out the check$/,
@@ -104,7 +104,7 @@ describe('the health check of a spec', () => {
     },
   );
 
-  it('is accepted for a host name and for loopback, which each member judges by itself', () => {
+  it('is accepted for host names and loopback, which members validate when probing', () => {
     for (const address of ['web.example', '127.0.0.1', '::1']) {
       expect(refusal({ kind: CHECK_KIND_TCP }, address)).toBe('');
     }

@@ -20,8 +20,8 @@ const replace = (memberId: string, byMemberId: string) =>
 const transfer = (toMemberId: string) =>
   parseTransferLeadership(v1.TransferLeadershipRequest.encode({ toMemberId }).finish());
 
-describe('orders about the cluster', () => {
-  it('say what is to be done, and whether at any price', () => {
+describe('cluster admin requests', () => {
+  it('carry the operation and the force flag', () => {
     expect(add({ peerAddress: 'd:7401' })).toEqual({
       order: { kind: 'add', peerAddress: 'd:7401', autoPromote: true },
       force: false,
@@ -54,7 +54,7 @@ describe('orders about the cluster', () => {
     'A-1.example.com:80',
     'd_e:7401',
     'd:00080',
-  ])('take the address %s', (peerAddress) => expect(add({ peerAddress }).order).toMatchObject({ peerAddress }));
+  ])('accept the address %s', (peerAddress) => expect(add({ peerAddress }).order).toMatchObject({ peerAddress }));
 
   it.each(
     ['', 'd', ':7401', 'd:', 'd:0', 'd:65536', 'd:123456', 'd:-1', 'd:7401 ', ' d:7401', 'd:74o1'].concat([
@@ -72,11 +72,11 @@ describe('orders about the cluster', () => {
       'd:7401,e:7401',
       'ä:7401',
     ]),
-  )('refuse the address %j by the name of its field', (peerAddress) => {
+  )('reject the address %j with a field error', (peerAddress) => {
     expect(fieldOf(() => add({ peerAddress }))).toBe('peer_address');
   });
 
-  it('refuse ids that nobody can have, by the name of the field', () => {
+  it('reject invalid member ids with a field error', () => {
     const promote = (memberId: string) => parsePromoteMember(v1.PromoteMemberRequest.encode({ memberId }).finish());
     const remove = (memberId: string) => parseRemoveMember(v1.RemoveMemberRequest.encode({ memberId }).finish());
     for (const id of ['', 'a b', 'ä', 'a\n', 'x'.repeat(129)]) {
@@ -90,11 +90,11 @@ describe('orders about the cluster', () => {
     expect(transfer(longest)).toBe(longest);
   });
 
-  it('refuse to put a member in its own place', () => {
+  it('reject replacing a member with itself', () => {
     expect(refusalOf(() => replace('c', 'c'))).toBe('by_member_id: is the same as member_id, must be another member');
   });
 
-  it('refuse bytes that are something else', () => {
+  it('reject malformed bytes', () => {
     const twice = new WireWriter().string(1, 'c').string(1, 'd').finish();
     expect(fieldOf(() => parseRemoveMember(twice))).toBe('member_id');
     const torn = Uint8Array.of(0x0a, 0x05);

@@ -119,7 +119,7 @@ describe('the counts of a service', () => {
     expect(await shown(counts)).toEqual({ 'default/web': '4/2' });
   });
 
-  it('are degraded only if a failing check alone keeps some out, and nothing is callable', async () => {
+  it('are degraded only if nothing is callable and some instances merely fail a check', async () => {
     const counts = started();
     add('web', 'a');
     add('web', 'b');
@@ -133,7 +133,7 @@ describe('the counts of a service', () => {
     expect(await shown(counts)).toEqual({ 'default/web': '2/0' });
   });
 
-  it('leave out after an hour what fails and is to be removed', async () => {
+  it('omit auto-removable instances that have been failing for an hour', async () => {
     const counts = started();
     const check = { kind: CheckKind.CHECK_KIND_TTL, removeAfterMs: 86_400_000 };
     const dead = InstanceSpec.encode({ service: 'web', id: 'dead', endpoints: [{ name: 'main' }], check }).finish();
@@ -147,7 +147,7 @@ describe('the counts of a service', () => {
     expect(await shown(counts)).toEqual({ 'default/web': '2/1' });
   });
 
-  it('go on at 0 for a week after its last instance has left', async () => {
+  it('stay at 0 for a week after its last instance has left', async () => {
     const counts = started();
     add('web', 'a');
     expect(await shown(counts)).toEqual({ 'default/web': '1/1' });
@@ -172,7 +172,7 @@ describe('the counts of a service', () => {
     expect(await shown(started())).toEqual({ 'default/web': '0/0' });
   });
 
-  it('are made anew if the state was replaced, also of services that it no longer has', async () => {
+  it('are recomputed when the state is replaced, including vanished services', async () => {
     const counts = started();
     add('web', 'a');
     add('db', 'a');
@@ -185,7 +185,7 @@ describe('the counts of a service', () => {
   });
 });
 
-it('services without instances are counted up to a bound, and beyond it the latest ones', async () => {
+it('reports only the most recently emptied services, up to a limit', async () => {
   const counts = started({ ...serviceCountBounds, goneMax: 2 });
   for (const service of ['a', 'b', 'c']) add(service, 'a');
   await counts.of(caller);
@@ -196,7 +196,7 @@ it('services without instances are counted up to a bound, and beyond it the late
   expect(await shown(counts)).toEqual({ 'default/b': '0/0', 'default/c': '0/0' });
 });
 
-it('a count looks at changed services only, lets other work go on, and serves all who ask meanwhile', async () => {
+it('counting scans only changed services, yields, and is shared by concurrent callers', async () => {
   const counts = started();
   const names = Array.from({ length: 1_000 }, (_, i) => nameOf(`i${i}`, 'large'));
   driver.applyAll(names.map((name) => command(register(name, { spec: new Uint8Array(0) }))));
@@ -231,7 +231,7 @@ describe('a caller', () => {
     driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(order) });
   };
 
-  it('gets the services that it may read, and without a right the reason', async () => {
+  it('gets the services that it may read, or a permission error', async () => {
     const counts = started();
     add('web', 'a');
     add('db', 'a');

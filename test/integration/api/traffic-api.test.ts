@@ -56,7 +56,7 @@ describe('Resolve', () => {
     expect((await resolve(double)).endpoints).toMatchObject([{ id: 'b', name: 'admin', port: 81 }]);
   });
 
-  it('returns those that only a check keeps out if nothing is callable', async () => {
+  it('falls back to instances with failing checks if none is callable', async () => {
     const double = new TrafficDouble();
     for (const id of ['a', 'b']) double.register(id);
     double.register('down', { status: statusDown });
@@ -82,7 +82,7 @@ describe('Resolve', () => {
     expect(orders.size).toBe(5);
   });
 
-  it('answers for a service without instances, and for one that never was', async () => {
+  it('handles an empty service and an unknown one', async () => {
     const double = new TrafficDouble();
     double.register('a');
     double.replica.driver.deregister('web', 'a');
@@ -91,7 +91,7 @@ describe('Resolve', () => {
     expect(await resolve(double, { service: 'webb' })).toMatchObject({ ...nothing, known: false });
   });
 
-  it('works below feature level 6, and does not wait for a barrier if a stale answer is enough', async () => {
+  it('works below feature level 6, and skips the barrier for stale reads', async () => {
     const double = new TrafficDouble({ level: 4 });
     double.register('a');
     expect(await resolvedIds(double)).toEqual(['a']);
@@ -105,7 +105,7 @@ describe('Resolve', () => {
 });
 
 describe('Explain', () => {
-  it('says of each instance whether it is callable, and what its members and operators say', async () => {
+  it('reports whether each instance is callable, with check results and drains', async () => {
     const double = new TrafficDouble();
     for (const id of ['a', 'b', 'c']) double.register(id);
     double.judge('b', timeout);
@@ -124,7 +124,7 @@ describe('Explain', () => {
     });
   });
 
-  it('has pages, and reports of one instance alone', async () => {
+  it('supports pagination and selecting a single instance', async () => {
     const double = new TrafficDouble();
     for (const id of ['a', 'b', 'c']) double.register(id);
     const idsOf = ({ instances }: ExplainAnswer) => instances.map(({ view }) => v1.InstanceView.decode(view).spec?.id);
@@ -137,7 +137,7 @@ describe('Explain', () => {
     expect(await explain(double, { service: 'gone' })).toMatchObject({ instances: [], known: false });
   });
 
-  it('has the age of a lease from the leader', async () => {
+  it('includes the lease age from the leader', async () => {
     const double = new TrafficDouble();
     double.replica.clock.advance(1_500);
     const lifetime = { kind: 'ttl', ttlMs: 9_000 } as const;
@@ -150,7 +150,7 @@ describe('Explain', () => {
 });
 
 describe('ReportHealth', () => {
-  it('hands the report on, and answers with the time until the next one', async () => {
+  it('forwards the report and returns the TTL', async () => {
     const double = new TrafficDouble();
     const report = { name: { namespace: 'default', service: 'web', id: 'a' }, failing: true, incarnation: 7 };
     expect(await double.api.reportHealth(report, caller)).toBe(30_000);

@@ -26,7 +26,7 @@ function plainSocket(): Socket {
   return Object.defineProperties(new Socket(), { remoteAddress: { value: '127.0.0.1' }, remotePort: { value: 4_000 } });
 }
 
-it('two connections from one port to two addresses of a member have an identity each', async () => {
+it('two connections from the same source port have separate identities', async () => {
   const identities = new ClientIdentities(tls, new SystemClock());
   const taken: TLSSocket[] = [];
   const onConnection = (socket: TLSSocket): void => {
@@ -64,7 +64,7 @@ it('a connection keeps its identity when a former one from the same port closes 
   expect(identities.refusalOf(connectionIdOf(former))).toBe('the client connection is closed');
 });
 
-it('a connection in plaintext from this machine is refused if it may come from a proxy', () => {
+it('a connection in plaintext from this machine is rejected if it may come from a proxy', () => {
   const identities = new ClientIdentities({ ...tls, allowsLocalPlaintext: false }, new SystemClock());
   const socket = plainSocket();
   identities.add(socket);

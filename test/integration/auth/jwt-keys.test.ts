@@ -18,7 +18,7 @@ let server: KeysServer;
 let clock = new ManualClock();
 let problems: string[] = [];
 let asked: (string | undefined)[] = [];
-/** What the server answers, unless a test sets an answer of its own. */
+/** The server's default response body. */
 let body = '';
 
 beforeAll(async () => {
@@ -53,7 +53,7 @@ async function keysOf(place: Partial<JwtKeysPlace> = {}): Promise<JwtKeys> {
   return keys;
 }
 
-/** Waits for what the time has begun. */
+/** Advances the clock, and waits for any reload that this triggers. */
 async function later(keys: JwtKeys, ms: number): Promise<JwtKeys> {
   clock.advance(ms);
   await keys.reload();
@@ -63,7 +63,7 @@ async function later(keys: JwtKeys, ms: number): Promise<JwtKeys> {
 const idsIn = ({ current }: JwtKeys): unknown => current?.keys.map(({ kid }) => kid);
 
 describe('keys in a file', () => {
-  it('are read again when it changes, and stay while it cannot be used', async () => {
+  it('are reloaded when it changes, and kept while it is unusable', async () => {
     const from = join(folder, 'keys.json');
     await writeFile(
       from,
@@ -98,7 +98,7 @@ describe('keys in a file', () => {
     expect(idsIn(await later(keys, 5_000))).toEqual(['first']);
   });
 
-  it('that is missing are told of once, and used as soon as it is there', async () => {
+  it('cause one report while the file is missing, and load once it exists', async () => {
     const from = join(folder, 'late.json');
     const keys = await keysOf({ from });
     await later(keys, 5_000);
@@ -109,7 +109,7 @@ describe('keys in a file', () => {
 });
 
 describe('keys of a server', () => {
-  it('are fetched with authority and token: at the start, each hour, and on demand every 30 s', async () => {
+  it('are fetched with CA and token: at startup, hourly, and on demand every 30 s', async () => {
     const keys = await keysOf({ tokenFile: join(folder, 'token') });
     expect(idsIn(keys)).toEqual(['first']);
     await later(keys, 29_999);
@@ -125,7 +125,7 @@ describe('keys of a server', () => {
     expect(problems).toEqual([]);
   });
 
-  it('may have 256 KiB and no byte more', async () => {
+  it('are limited to 256 KiB', async () => {
     body = body.padEnd(keysMax);
     const keys = await keysOf();
     expect(idsIn(keys)).toEqual(['first']);
@@ -153,7 +153,7 @@ describe('keys of a server', () => {
       },
       /longer than 5 s$/,
     ],
-  ])('stay when it %s, which is told once', async (_name, answer, problem) => {
+  ])('are kept when it %s, which is reported once', async (_name, answer, problem) => {
     const keys = await keysOf();
     let answers = 0;
     server.answer = (request, response) => {
@@ -166,7 +166,7 @@ describe('keys of a server', () => {
     expect(problems).toEqual([expect.stringMatching(problem)]);
   });
 
-  it('stay when it is gone, or of another authority', async () => {
+  it('are kept when it is down or has an untrusted certificate', async () => {
     const gone = await keysServer((_, response) => response.end(body));
     const ca = join(folder, 'gone.crt');
     await writeFile(ca, gone.authority);
@@ -190,7 +190,7 @@ describe('keys of a server', () => {
 describe('the verifier of the configured issuers', () => {
   const issuer = { issuer: issuerName, audience: 'rollcall', algorithms: ['ES256'] };
 
-  it('takes tokens of a new key, and asks for it at most every 30 s', async () => {
+  it('accepts tokens signed with a new key, and refetches at most every 30 s', async () => {
     const place = { from: server.url, ca: join(folder, 'ca.crt') };
     const verifier = await openJwtVerifier([{ ...issuer, keys: place }], clock, onFailed);
     expect(await verifier?.verify(await signed(clock, first))).toMatchObject({ subject: 'web' });

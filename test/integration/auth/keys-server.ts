@@ -4,10 +4,10 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
 
-/** A server for keys on 127.0.0.1, with a certificate of its own authority. */
+/** A JWKS server on 127.0.0.1, with its own CA. */
 export interface KeysServer {
   readonly url: string;
-  /** PEM of the authority. */
+  /** The CA certificate as PEM. */
   readonly authority: string;
   answer: RequestListener;
   close(): Promise<void>;

@@ -39,7 +39,7 @@ describe('the pack of an executable', () => {
     expect(all()).toEqual(contents);
   });
 
-  it('names a file that it does not have', () => {
+  it('reports a missing file by name', () => {
     expect(() => pack.read('dist')).toThrow('the executable has no file dist');
   });
 });

@@ -14,7 +14,7 @@ const failure = CheckFailure.CHECK_FAILURE_REFUSED;
 const checks = [{ kind: CheckKind.CHECK_KIND_TCP }, { kind: CheckKind.CHECK_KIND_TTL }];
 const [first, web] = ['first', 'web'].map((id) => ({ namespace: 'default', service: 'web', id }));
 
-it('finds a failure again if a report has taken its place before it was written', async () => {
+it('detects a probe failure again if a TTL report replaced it before it was written', async () => {
   const written: (readonly [id: string, failure: number])[][] = [];
   const apply: (() => void)[] = [];
   const propose = (body: CommandBody): Promise<CommandResult> => {

@@ -23,7 +23,7 @@ const nameless = { failure: CheckFailure.CHECK_FAILURE_NAME };
 const tlsFails = { failure: CheckFailure.CHECK_FAILURE_TLS };
 const nonsense = { failure: CheckFailure.CHECK_FAILURE_PROTOCOL };
 const badStatus = { failure: CheckFailure.CHECK_FAILURE_STATUS };
-/** For what has to run into it. */
+/** The timeout for tests that expect to hit it. */
 const shortMs = 100;
 
 /** A lookup with this result. */
@@ -63,7 +63,7 @@ async function listen(server: NetServer): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A port that does this with each connection. */
+/** Listens on a port and passes each connection to `onSocket`. */
 const port = (onSocket: (socket: Socket) => void): Promise<number> =>
   listen(createServer((socket) => onSocket(socket.resume())));
 const http = (answer: RequestListener): Promise<number> => listen(createHttpServer(answer));
@@ -89,7 +89,7 @@ describe('a probe over TCP', () => {
     expect(await probe({ kind: 'tcp', port: await port((socket) => socket.destroy()) })).toEqual(passes);
   });
 
-  it('says why there is no connection', async () => {
+  it('reports why the connection failed', async () => {
     expect(await probe({ kind: 'tcp', port: await closedPort() })).toEqual(refused);
     const off = await QuietPort.off();
     closing.push(() => off.stop());
@@ -97,15 +97,15 @@ describe('a probe over TCP', () => {
     expect(await probe({ kind: 'tcp', port: offPort, timeoutMs: shortMs })).toEqual(timeout);
   });
 
-  it('says nothing of the target if the fault is on this side', async () => {
+  it('is inconclusive after a local error', async () => {
     const dial = (code: string) => ({ dial: () => new Socket().destroy(failing(code)) });
     expect(await probe({ kind: 'tcp', port: 1 }, dial('EHOSTUNREACH'))).toEqual(unreachable);
     expect(await probe({ kind: 'tcp', port: 1 }, dial('EMFILE'))).toEqual({ unknown: 'cannot connect: EMFILE' });
   });
 });
 
-describe('a probe of a machine', () => {
-  it('passes if it answers at all', async () => {
+describe('a host probe', () => {
+  it('passes on any response', async () => {
     expect(await probe({ kind: 'host', port: await port(() => undefined) })).toEqual(passes);
     expect(await probe({ kind: 'host', port: await closedPort() })).toEqual(passes);
     const dial: ProberOptions['dial'] = (address) =>
@@ -114,7 +114,7 @@ describe('a probe of a machine', () => {
     expect(await probe(web, { ...names('10.0.0.1', '10.0.0.2'), dial })).toEqual(passes);
   });
 
-  it('fails if nothing comes back, or if there is no way to it', async () => {
+  it('fails on a timeout or an unreachable host', async () => {
     const dial = (code: string) => ({ dial: () => new Socket().destroy(failing(code)) });
     expect(await probe({ kind: 'host', port: 1 }, dial('EHOSTUNREACH'))).toEqual(unreachable);
     expect(await probe({ kind: 'host', port: 1, timeoutMs: shortMs }, { dial: () => new Socket() })).toEqual(timeout);
@@ -135,7 +135,7 @@ describe('a probe over HTTP', () => {
     expect(paths).toHaveLength(7);
   });
 
-  it('sends what a client sends, whatever the path has', async () => {
+  it('sends a well-formed request for any path', async () => {
     const seen: unknown[] = [];
     const at = await http(({ method, url, headers }, response) => {
       seen.push([method, url, headers.host]);
@@ -151,7 +151,7 @@ describe('a probe over HTTP', () => {
     ]);
   });
 
-  it('has the method, the headers and the body of the check', async () => {
+  it('sends the method, headers and body of the check', async () => {
     const seen: unknown[] = [];
     const at = await http((request, response) => {
       const { headers, method } = request;
@@ -191,7 +191,7 @@ describe('a probe over HTTP', () => {
     ]);
   });
 
-  it('waits for the answer after interim ones, and for the rest of a status line', async () => {
+  it('skips interim responses, and waits for a complete status line', async () => {
     const pieces = [
       'HTT',
       'P/1.1 103 Early Hints\r\nlink: </a>\r\n',
@@ -204,7 +204,7 @@ describe('a probe over HTTP', () => {
     expect(await probe({ kind: 'http', port: at })).toEqual(passes);
   });
 
-  it('fails by the protocol if anything else answers, or nothing until the end', async () => {
+  it('reports a protocol failure for a non-HTTP or empty response', async () => {
     const answers = [
       'SSH-2.0-OpenSSH_9.6\r\n',
       '+OK\r\n',
@@ -223,7 +223,7 @@ describe('a probe over HTTP', () => {
     expect(await probe({ kind: 'http', port: resetting })).toEqual(nonsense);
   });
 
-  it('ends in time, and after little data', async () => {
+  it('enforces the timeout and the size limit', async () => {
     const silent = await port(() => undefined);
     expect(await probe({ kind: 'http', port: silent, timeoutMs: shortMs })).toEqual(timeout);
     const interim = await port((socket) => {
@@ -244,7 +244,7 @@ describe('a probe over HTTP', () => {
 });
 
 describe('a probe over TLS', () => {
-  it('asks for the certificate of the host that it calls', async () => {
+  it('sends the host name by SNI', async () => {
     const asked: string[] = [];
     const SNICallback = (name: string, done: (error: null) => void): void => {
       asked.push(name);
@@ -262,7 +262,7 @@ describe('a probe over TLS', () => {
     expect(await probe({ kind: 'http', port: at, tls: true })).toEqual(passes);
   });
 
-  it('fails by TLS if the handshake does, or if the server wants a certificate', async () => {
+  it('reports a TLS failure if the handshake fails or a client certificate is required', async () => {
     const plain = await http((_request, response) => response.end());
     expect(await probe({ kind: 'http', port: plain, tls: true })).toEqual(tlsFails);
     const closing = await port((socket) => socket.once('data', () => socket.destroy()));
@@ -272,7 +272,7 @@ describe('a probe over TLS', () => {
     expect(await probe({ kind: 'http', port: await listen(strict), tls: true })).toEqual(tlsFails);
   });
 
-  it('ends in time if the server says nothing', async () => {
+  it('times out if the server is silent', async () => {
     const silent = await port(() => undefined);
     expect(await probe({ kind: 'http', port: silent, tls: true, timeoutMs: shortMs })).toEqual(timeout);
     expect(await probe({ kind: 'grpc', port: silent, tls: true, timeoutMs: shortMs })).toEqual(timeout);
@@ -309,7 +309,7 @@ describe('a probe over gRPC', () => {
     const server = createHttp2Server({ paddingStrategy: constants.PADDING_STRATEGY_MAX });
     server.on('stream', (stream, headers) => {
       seen.push(headers[':method'], headers[':path'], headers[':authority'], headers['content-type'], headers.te);
-      // An answer in pieces, and only to somebody who answers, too.
+      // Responds in pieces, and only after the client has acknowledged a ping.
       stream.session?.ping(() => {
         stream.respond({ ':status': 200, 'content-type': 'application/grpc+proto' });
         stream.write(Buffer.of(0, 0, 0));
@@ -323,11 +323,11 @@ describe('a probe over gRPC', () => {
     expect(seen).toEqual(['POST', path, `${address}:${at}`, 'application/grpc', 'trailers']);
   });
 
-  it('fails by the status if the server has no health service', async () => {
+  it('reports a status failure if the server has no health service', async () => {
     expect(await probe({ kind: 'grpc', port: await grpc(undefined) })).toEqual(badStatus);
   });
 
-  it('fails by the protocol if anything else answers', async () => {
+  it('reports a protocol failure for a non-gRPC response', async () => {
     expect(await probe({ kind: 'grpc', port: await http((_request, response) => response.end()) })).toEqual(nonsense);
     expect(await probe({ kind: 'grpc', port: await port((socket) => socket.end()) })).toEqual(nonsense);
     const answers: ((stream: ServerHttp2Stream) => void)[] = [
@@ -355,7 +355,7 @@ describe('a probe over gRPC', () => {
     }
   });
 
-  it('ends in time, and after little data', async () => {
+  it('enforces the timeout and the size limit', async () => {
     const silent = await port(() => undefined);
     expect(await probe({ kind: 'grpc', port: silent, timeoutMs: shortMs })).toEqual(timeout);
     const settings = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
@@ -397,7 +397,7 @@ describe('a probe of a name', () => {
     expect(await probe({ kind: 'tcp', port: 1, address: 'gone.example' }, { lookUp })).toEqual(nameless);
   });
 
-  it('says nothing of the target if no name server answers', async () => {
+  it('is inconclusive if DNS does not respond', async () => {
     const target = { kind: 'tcp', port: 1, address: 'web.example', timeoutMs: shortMs } as const;
     const lookUp: LookUp = (_name, answer) => answer(failing('EAI_AGAIN'), []);
     expect(await probe(target, { lookUp })).toEqual({ unknown: expect.any(String) });

@@ -1,4 +1,4 @@
-// The bounds of one member for another cluster, on a clock that the test moves.
+// A member's limits for a remote cluster, tested on a manual clock.
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
@@ -38,7 +38,7 @@ function open() {
   return { cluster, contacts, link, quota, sent, pass, send: (bytes: Uint8Array) => stream.emit('data', bytes) };
 }
 
-/** Of the watch that was opened as number `i`, counted from 0. */
+/** A snapshot for the `i`th watch, counted from 0. */
 function snapshotOf(i: number, bytes: number): Uint8Array {
   const metadata = Object.fromEntries(['a', 'b', 'c', 'd'].map((key) => [key, 'x'.repeat(500)]));
   const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
@@ -50,7 +50,7 @@ function snapshotOf(i: number, bytes: number): Uint8Array {
   return v1.WatchResponse.encode({ watchId: i + 1, kind, toRevision: 1, events }).finish();
 }
 
-it('follows a bounded number of services, each until nobody has asked for ten minutes', async () => {
+it('limits the watched services, and drops each after ten minutes without a query', async () => {
   const { cluster, pass } = open();
   const { keptMs, servicesMax } = remoteBounds;
   for (let i = 0; i < servicesMax; i++) cluster.read(nameOf(i));
@@ -118,14 +118,14 @@ it('reports a lasting loss of the cluster once, and its return', async () => {
   expect(contacts).toEqual([expect.stringMatching(/^far:1: .*cut/), '']);
 });
 
-it('keeps a bounded number of bytes of all services', async () => {
+it('limits the total bytes of all services', async () => {
   const { cluster, pass, send } = open();
   const each = 7.5 * mib;
   const fitting = Math.floor(remoteBounds.bytesMax / each);
   for (let i = 0; i <= fitting; i++) cluster.read(nameOf(i));
   await pass(1);
   for (let i = 0; i < fitting; i++) send(snapshotOf(i, each));
-  // Time for more bytes a second.
+  // Let the rate limit refill.
   await pass(10_000);
   send(snapshotOf(fitting, each));
   expect(cluster.read(nameOf(fitting - 1))).toMatchObject({ problem: '', instances: expect.anything() });
@@ -133,7 +133,7 @@ it('keeps a bounded number of bytes of all services', async () => {
   expect(cluster.read(nameOf(fitting))).toMatchObject(refused);
 });
 
-it('gives up a member that sends too many bytes a second', async () => {
+it('disconnects from a member that exceeds the byte rate limit', async () => {
   const { cluster, pass, send } = open();
   const { bytesMax, bytesPerSecondMax } = remoteBounds;
   cluster.read(nameOf(0));

@@ -1,5 +1,5 @@
-// What the parsers let through must fit into a command: the state machine asserts its own bounds, and a broken
-// assertion ends the member. Both sides are asked about the same texts, so that neither can move alone.
+// Any input that the parsers accept must fit into a command: the state machine asserts its own limits, and a failed
+// assertion ends the member. Both get the same inputs here, so that they cannot drift apart.
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
@@ -63,7 +63,7 @@ function sessionCommand(request: rollcall.v1.SessionRequest.$Properties): Comman
   }
 }
 
-/** 'refused' by the parser, or 'taken' by it and by the state machine. Anything that only one of them takes throws. */
+/** 'refused' if the parser rejects it, 'taken' if parser and state machine accept it. Throws if they disagree. */
 function outcome(make: () => Command): 'refused' | 'taken' {
   let made: Command;
   try {
@@ -76,7 +76,7 @@ function outcome(make: () => Command): 'refused' | 'taken' {
   return 'taken';
 }
 
-/** The same where the parser is left out: what it refuses the state machine is to refuse as well. */
+/** Bypasses the parser: the state machine must reject whatever the parser rejects. */
 function stateTakes(make: Command): boolean {
   try {
     encodeCommand(make);
@@ -100,7 +100,7 @@ const characters = [
   '\u{10ffff}',
 ];
 
-describe('every character that the parsers let through is one that the state machine takes', () => {
+describe('the state machine accepts every character that the parsers accept', () => {
   const fields: readonly (readonly [
     name: string,
     bytes: (text: string) => Uint8Array,
@@ -140,7 +140,7 @@ describe('every character that the parsers let through is one that the state mac
     expect(apart.map((text) => text.codePointAt(0)?.toString(16))).toEqual([]);
   });
 
-  it.each(fields)('%s, as long as it may be', (name, bytes, make) => {
+  it.each(fields)('%s at its maximum length', (name, bytes, make) => {
     const longest = { namespace: 128, service: 128, id: 256, request_id: 64, reason: 256 }[name] ?? 0;
     for (const [length, expected] of [
       [longest, 'taken'],
@@ -153,7 +153,7 @@ describe('every character that the parsers let through is one that the state mac
   });
 });
 
-describe('every number that the parsers let through is one that the state machine takes', () => {
+describe('the state machine accepts every number that the parsers accept', () => {
   const instance = { ...key, endpoints: [plainEndpoint] };
   const numbers = [0, 1, 999, 1_000, 86_400_000, 86_400_001, 2 ** 31, 2 ** 32, maxSafe];
   const makers: Readonly<Record<string, (value: number) => Command>> = {
@@ -213,7 +213,7 @@ describe('every number that the parsers let through is one that the state machin
   });
 });
 
-describe('the largest writes that the parsers let through', () => {
+describe('the largest accepted writes fit into a command', () => {
   const instances = Array.from({ length: 1_000 }, (_, i) => ({ ...key, id: `i${i}`, endpoints: [plainEndpoint] }));
 
   it('a batch', () => {
@@ -231,7 +231,7 @@ describe('the largest writes that the parsers let through', () => {
   });
 });
 
-describe('who calls, as the front end names it', () => {
+describe('the origin of a caller', () => {
   it.each([
     '255.255.255.255:65535',
     '[ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255]:65535',

@@ -22,7 +22,7 @@ import { Driver } from '../../kit/support/state-machine/driver.ts';
 const caller = { actor: 'cert:op', origin: '127.0.0.1:9' };
 const hashOf = (number: number): string => number.toString(16).padStart(64, '0');
 
-/** A member that is only its state machine. */
+/** A fake member with only a state machine. */
 function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
   const driver = new Driver();
   driver.raiseLevel(level);
@@ -46,17 +46,17 @@ function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
 }
 
 describe('the limits of roles and tokens', () => {
-  it('let roles fit into one answer together', async () => {
+  it('ensure that all roles fit into one response', async () => {
     const { api } = setUp();
     const identities = Array.from({ length: 1_000 }, (_, i) => `cert:${String(i).padEnd(250, 'x')}`);
     const put = (name: string): Promise<boolean> => api.putRole({ name, rules: [], identities }, caller);
     for (let i = 0; i < 8; i++) expect(await put(`role-${i}`)).toBe(true);
     await expect(put('one-more')).rejects.toThrow('bytes of all roles together, at most 2097152 are allowed');
-    // In the place of an equal one there is room.
+    // Replacing an equal role needs no extra space.
     expect(await put('role-0')).toBe(false);
   });
 
-  it('are 1,000 roles', async () => {
+  it('allow 1,000 roles', async () => {
     const { api, change } = setUp();
     const role = (i: number) => ({ name: `role-${i}`, rules: [], identities: [] });
     for (let i = 1; i < 1_000; i++) change({ kind: 'put-role', ...role(i) });
@@ -64,7 +64,7 @@ describe('the limits of roles and tokens', () => {
     await expect(api.putRole(role(1_001), caller)).rejects.toThrow('exceed the limit of 1000 roles');
   });
 
-  it('are 10,000 tokens, and a repeated request is no further one', async () => {
+  it('allow 10,000 tokens, and do not count a retried request twice', async () => {
     let nowMs = 1;
     const { api, change } = setUp({ level: 8, wallMs: () => nowMs });
     const unused = { expiresMs: 0, createdMs: 1, createdBy: 'cert:op' };
@@ -79,7 +79,7 @@ describe('the limits of roles and tokens', () => {
     await expect(renewed).rejects.toThrow('exceed the limit of 10000 tokens');
   });
 
-  it('are ten years for a token', () => {
+  it('allow a token TTL of ten years', () => {
     const tenYearsMs = 3_650 * 86_400_000;
     const request = (ttlMs: number): Uint8Array =>
       rollcall.v1.CreateTokenRequest.encode({ name: 'ci', ttlMs, sha256: hashOf(1) }).finish();
@@ -88,7 +88,7 @@ describe('the limits of roles and tokens', () => {
   });
 });
 
-it('a cluster with members of an older version takes no roles', async () => {
+it('a cluster with older members rejects roles', async () => {
   const put = setUp({ level: 4 }).api.putRole({ name: 'web', rules: [], identities: [] }, caller);
   await expect(put).rejects.toThrow('needs feature level 5, but the cluster is at 4; upgrade all members');
 });
@@ -121,7 +121,7 @@ describe('a renewed token', () => {
     expect(await api.listTokens(caller)).toEqual([]);
   });
 
-  it('is refused without a first one, beyond the tokens of a name, and in a cluster of an older version', async () => {
+  it('is rejected without an existing token, above the per-name limit, and in an older cluster', async () => {
     const { api } = setUp({ level: 8 });
     const renew = (i: number): Promise<number> =>
       api.createToken({ ...request, renew: i > 1, hash: hashOf(i) }, caller);
@@ -144,7 +144,7 @@ describe('a renewed token', () => {
   });
 });
 
-it('a linearizable read follows the rules of the state that it shows', async () => {
+it('a linearizable read checks permissions against the state that it returns', async () => {
   const { access, change, member, replica } = setUp();
   const admission = new Admission({ callsMax: 10 });
   const registry = new ReplicatedRegistryApi({ replica, access, admission, sessions: noSessions, hub: {} as never });
@@ -153,7 +153,7 @@ it('a linearizable read follows the rules of the state that it shows', async () 
     registry.discover({ ...query, minRevision: 0, pageSize: 0, pageToken: '' }, { ...caller, actor: 'cert:web' });
   change({ kind: 'enforce', enforcement: 'on' });
   const rule = { verbs: ['read'], kind: 'service', name: 'shop/web' } as const;
-  // This member hears of either change only now.
+  // This member applies each change only at the barrier.
   member.barrier = () => change({ kind: 'put-role', name: 'web', rules: [rule], identities: ['cert:web'] });
   expect((await discover()).known).toBe(false);
   member.barrier = () => change({ kind: 'delete-role', name: 'web' });

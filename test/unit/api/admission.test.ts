@@ -4,7 +4,7 @@ import { apiBounds } from '../../../src/base/limits/bounds.ts';
 
 const somebody = { actor: 'anonymous' };
 
-/** Calls that never end, until one is refused; returns how many were taken. */
+/** Starts calls that never end until one is rejected; returns how many were admitted. */
 function fill(admission: Admission, kind: CallKind, caller: { readonly actor: string }): number {
   for (let taken = 0; ; taken++) {
     const before = admission.callsInFlight;
@@ -13,8 +13,8 @@ function fill(admission: Admission, kind: CallKind, caller: { readonly actor: st
   }
 }
 
-describe('the calls that a member handles at once', () => {
-  it('are refused in order: reads first, then writes, renewals last', () => {
+describe('concurrent calls on a member', () => {
+  it('are rejected in order: reads first, then writes, renewals last', () => {
     const admission = new Admission({ callsMax: 100 });
     expect(fill(admission, 'read', somebody)).toBe(100);
     expect(fill(admission, 'write', somebody)).toBe(11);
@@ -23,7 +23,7 @@ describe('the calls that a member handles at once', () => {
     expect(admission.callsInFlight).toBe(125);
   });
 
-  it('of one identity leave room for others', async () => {
+  it('are limited per identity, to leave capacity for others', async () => {
     const admission = new Admission({ callsMax: 100 });
     const web = { actor: 'cert:web' };
     expect(fill(admission, 'read', web)).toBe(50);

@@ -1,5 +1,5 @@
-// One row for each bound of the api: what is exactly at it passes, one more is refused by the field's name. A bound
-// without a row does not compile, and one whose row names another test fails where that test does not know it.
+// One row per API limit: a value at the limit passes, and one above it is rejected with a field error. A limit without
+// a row does not compile. A row that refers to another test fails unless that test mentions the limit.
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { parseAddMember, parseRemoveMember } from '../../../src/registry/api/cluster/parse-cluster.ts';
@@ -43,14 +43,14 @@ import { fieldOf, plainEndpoint, registerBytes, specBytes } from '../../kit/supp
 const { v1 } = rollcall;
 type Spec = rollcall.v1.InstanceSpec.$Properties;
 
-/** `at` makes a request with so much of what is bounded; the field is what one more is refused by. */
+/** `at` builds a request with the given amount; `field` is the field that the error must name. */
 interface Edge {
   readonly field: string;
-  /** Where one less is refused in place of one more. */
+  /** The limit is a minimum. */
   readonly least?: true;
   readonly at: (amount: number) => unknown;
 }
-/** What is no field of a request: the test that shows it, where the bound is named. */
+/** For limits that are not request fields: the test that covers and mentions the limit. */
 interface Elsewhere {
   readonly test: string;
 }
@@ -71,7 +71,7 @@ const drainFor = (ttlMs: number): unknown =>
 const setPolicy = (policy: rollcall.v1.SetPolicyRequest.$Properties): unknown =>
   parseSetPolicy(v1.SetPolicyRequest.encode({ service: 's', ...policy }).finish());
 const reviewAfter = (reviewAfterMs: number): unknown => setPolicy({ route: { reviewAfterMs } });
-/** A message of exactly so many bytes: what is known of it, and one unknown field. */
+/** Pads a message to an exact size with one unknown field. */
 function padded(known: Uint8Array, bytes: number): Uint8Array {
   for (const lengthBytes of [1, 2, 3]) {
     const left = bytes - known.length - 2 - lengthBytes;
@@ -256,7 +256,7 @@ const edges: Readonly<Record<keyof typeof apiBounds, Edge | Elsewhere>> = {
   sessionRenewalsMax: { test: 'test/unit/api/session-bounds.test.ts' },
 };
 
-describe('every bound of the api has a test at its edge', () => {
+describe('every API limit has a boundary test', () => {
   it.each(Object.entries(edges))('%s', (name, edge) => {
     if ('test' in edge) {
       expect([edge.test, readText(edge.test).includes(name)]).toEqual([edge.test, true]);
@@ -268,7 +268,7 @@ describe('every bound of the api has a test at its edge', () => {
     expect(fieldOf(() => edge.at(beyond))).toBe(edge.field);
   });
 
-  it('and every parser refuses a request that is too large', () => {
+  it('and every parser rejects a request that is too large', () => {
     const parsers = [parseRegister, parseUpdate, parseDeregister, parseGrantLease, parseRevokeLease, parseKeepAlive];
     for (const parse of [...parsers, parseBatchRegister, parseSession, parseDiscover, parseListServices, parseWatch]) {
       expect(fieldOf(() => parse(padded(new Uint8Array(0), apiBounds.requestBytesMax + 1)))).toBe('request');
@@ -279,7 +279,7 @@ describe('every bound of the api has a test at its edge', () => {
 describe('a request of 1 MiB', () => {
   const bytesMax = apiBounds.requestBytesMax;
   const tiny = (tag: number, count: number): Uint8Array => Buffer.alloc(count * 2, Buffer.from([tag, 0]));
-  /** `outer` is the tag of a message that holds so many bytes of `inner`. */
+  /** `outer` is the tag of a message that holds this many bytes of `inner`. */
   const nested = (outer: number, inner: Uint8Array): Uint8Array => {
     const length = inner.length;
     const head = [outer, (length & 0x7f) | 0x80, ((length >> 7) & 0x7f) | 0x80, length >> 14];
@@ -299,11 +299,11 @@ describe('a request of 1 MiB', () => {
       () => parseDiscover(Buffer.concat([Buffer.from([0x12, 1, 0x61]), nested(0x3a, tiny(0x78, half))])),
     ],
   };
-  it.each(Object.entries(floods))('of %s is refused by its field', (_name, [field, parse]) => {
+  it.each(Object.entries(floods))('of %s is rejected with a field error', (_name, [field, parse]) => {
     expect(fieldOf(parse)).toBe(field);
   });
 
-  it('of everything that may be in a batch is taken', () => {
+  it('is accepted if it is a valid full batch', () => {
     const text = { k: a(700) };
     const full = items(1_000).map(({ instance }) => ({ instance: { ...instance, metadata: text } }));
     const bytes = batchBytes({ items: full });

@@ -11,8 +11,8 @@ function drain({ api }: TrafficDouble): Promise<DrainAnswer> {
   return api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', selector: { all: true } }).finish()), caller);
 }
 
-describe('a member at a feature level below that of a call', () => {
-  it('takes the call once it has applied that the level rose', async () => {
+describe('a member below the feature level that a call needs', () => {
+  it('accepts the call once it has applied the level increase', async () => {
     const double = new TrafficDouble({ level: 5 });
     double.register('a');
     double.replica.held = [];
@@ -28,7 +28,7 @@ describe('a member at a feature level below that of a call', () => {
     await expect(drain(double)).rejects.toMatchObject({ reason: 'NOT_SERVING', retryAfterMs: 100 });
   });
 
-  it('refuses the call for good if another member runs an older version', async () => {
+  it('rejects the call permanently if another member runs an older version', async () => {
     const double = new TrafficDouble({ level: 5 });
     double.replica.reported = { peers: [peerStatus('b', 100, true, 5), peerStatus('c', undefined, false)] };
     await expect(drain(double)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'selector' });

@@ -4,7 +4,7 @@ import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
 import { RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
 import { responseOf } from '../../kit/support/api/methods.ts';
 
-/** What gRPC clients accept by default. */
+/** The default message size limit of gRPC clients. */
 const clientBytesMax = 4 * 1024 * 1024;
 const anything = { id: '', consistency: 'linearizable', minRevision: 0, pageSize: 0 } as const;
 const query = { namespace: 'default', service: 'web', ...anything };
@@ -16,7 +16,7 @@ const header = {
   ageMs: Number.MAX_SAFE_INTEGER,
 } as const;
 
-/** Registers `count` instances of about so many bytes at one revision. */
+/** Registers `count` instances of about this many bytes at one revision. */
 function registerTogether(driver: RegistryDriver, name: string, count: number, bytes: number): void {
   const items = Array.from({ length: count }, (_, i) => {
     const named = { namespace: 'default', service: 'web', id: `${name}-${i}` };

@@ -1,4 +1,4 @@
-// What a first registration may leave out, and what is chosen then.
+// The optional fields of a registration, and their defaults.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
@@ -21,13 +21,13 @@ const chosen = (instance: Spec, address?: string): Spec =>
   sentFields(v1.InstanceSpec.decode(parseRegister(bytesOf(instance), address).spec.bytes));
 
 describe('a registration', () => {
-  it('needs service, port and time to live alone', () => {
+  it('needs only service, port and TTL', () => {
     const main = { name: 'main', protocol: 'tcp', address: '10.0.0.7', port: 8_080 };
     expect(chosen(smallest, '10.0.0.7')).toEqual({ service: 'cart', id: '10.0.0.7:8080', endpoints: [main] });
     expect(chosen(smallest, '2001:db8::7')).toMatchObject({ id: '[2001:db8::7]:8080' });
   });
 
-  it('keeps what it says, and has the bytes of one that says all', () => {
+  it('keeps the given fields, and encodes like a complete spec', () => {
     const said = { ...smallest, id: 'cart-1', version: '1.4.0', metadata: { b: '1', a: '2' }, tags: ['x'] };
     const whole = { ...said, endpoints: [{ name: 'main', protocol: 'tcp', address: '10.0.0.7', port: 8_080 }] };
     const { spec, asked } = parseRegister(bytesOf(said), '10.0.0.7');
@@ -46,7 +46,7 @@ describe('a registration', () => {
     expect(Buffer.from(bytes).toString('hex').split('7a0109')).toHaveLength(3);
   });
 
-  it('is refused by the name of what cannot be chosen', () => {
+  it('is rejected with a field error if there is no default', () => {
     expect(refusalOf(() => parseRegister(bytesOf(smallest)))).toBe(
       'instance.endpoints[0].address: is required: this member cannot see ' +
         'at which address other machines reach the caller',
@@ -75,12 +75,12 @@ describe('the address of a caller', () => {
     ['fe80::1%eth0:5000', false, undefined],
     ['unix:/run/x', true, undefined],
     ['unknown', true, undefined],
-  ])('of %s, where the member listens on loopback alone: %s, is %s', (peer, isLoopbackOnly, address) => {
+  ])('for peer %s (loopback-only listener: %s) is %s', (peer, isLoopbackOnly, address) => {
     expect(reachableAddress(peer, isLoopbackOnly)).toBe(address);
   });
 });
 
-describe('a retry of a registration with chosen parts', () => {
+describe('a retried registration with defaults', () => {
   const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
   const requestId = 'r1';
 
@@ -90,18 +90,15 @@ describe('a retry of a registration with chosen parts', () => {
     return new ReplicatedRegistryApi({ replica, hub: replica.hub, admission: new Admission(), sessions: noSessions });
   }
 
-  it.each([1, featureLevels['register-chosen']])(
-    'is answered with the first result, at feature level %d',
-    async (level) => {
-      const api = apiAt(level);
-      const first = await api.register(parseRegister(bytesOf(smallest, { requestId }), '10.0.0.7'), caller);
-      expect(v1.InstanceSpec.decode(first.chosen ?? new Uint8Array())).toMatchObject({ id: '10.0.0.7:8080' });
-      const again = await api.register(parseRegister(bytesOf(smallest, { requestId }), '10.0.0.7'), caller);
-      expect(again).toEqual(first);
-    },
-  );
+  it.each([1, featureLevels['register-chosen']])('returns the first result at feature level %d', async (level) => {
+    const api = apiAt(level);
+    const first = await api.register(parseRegister(bytesOf(smallest, { requestId }), '10.0.0.7'), caller);
+    expect(v1.InstanceSpec.decode(first.chosen ?? new Uint8Array())).toMatchObject({ id: '10.0.0.7:8080' });
+    const again = await api.register(parseRegister(bytesOf(smallest, { requestId }), '10.0.0.7'), caller);
+    expect(again).toEqual(first);
+  });
 
-  it('is so also where another member sees the caller at another address', async () => {
+  it('returns the first result even if the caller has a different address', async () => {
     const api = apiAt(featureLevels['register-chosen']);
     const first = await api.register(parseRegister(bytesOf(smallest, { requestId }), '10.0.0.7'), caller);
     const again = await api.register(parseRegister(bytesOf(smallest, { requestId }), '192.168.0.7'), caller);
@@ -111,7 +108,7 @@ describe('a retry of a registration with chosen parts', () => {
     await expect(reused).rejects.toMatchObject({ reason: 'REQUEST_ID_REUSED' });
   });
 
-  it('says nothing of what was chosen where all was said', async () => {
+  it('returns no chosen spec if the request was complete', async () => {
     const whole = { ...smallest, id: 'x', endpoints: [plainEndpoint] };
     expect(await apiAt(4).register(parseRegister(bytesOf(whole)), caller)).not.toHaveProperty('chosen');
   });

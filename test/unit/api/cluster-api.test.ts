@@ -18,7 +18,7 @@ function setUp(configuredClientAddresses = new Map<string, string>()): {
 }
 
 describe('the status of a member', () => {
-  it('says of each whether it votes, and names those that it has only heard of', () => {
+  it('lists voters and learners, including those known only from the log', () => {
     const { replica, api } = setUp();
     const learner = recordedMember('d', { kind: 'learner', peerAddress: 'd:9', autoPromote: true });
     const members = [recordedMember('a'), recordedMember('b', { kind: 'outgoing' }), recordedMember('c'), learner];
@@ -41,21 +41,21 @@ describe('the status of a member', () => {
     });
   });
 
-  it('says where the configuration looks for those that have not been met', () => {
+  it('uses configured addresses for members that have not connected yet', () => {
     const { replica, api } = setUp(new Map([['d', 'd:7400']]));
     replica.admin.current = { ...replica.admin.current, members: [recordedMember('a'), recordedMember('d')] };
     expect(api.status().members.find(({ memberId }) => memberId === 'd')?.clientAddress).toBe('d:7400');
   });
 
-  it('is told also where no cluster is known yet', () => {
+  it('is available before the member belongs to a cluster', () => {
     const { replica, api } = setUp();
     replica.admin.unreadable = new RollcallError('NOT_SERVING', 'the member is starting', { retryAfterMs: 500 });
     expect(api.status().members.map(({ kind }) => kind)).toEqual([undefined, undefined, undefined]);
   });
 });
 
-describe('orders about the cluster', () => {
-  it('go to the replica as they are, and what it refuses goes back', async () => {
+describe('cluster admin operations', () => {
+  it('reach the replica unchanged, and its errors reach the caller', async () => {
     const { replica, api } = setUp();
     const remove = { order: { kind: 'remove', memberId: 'c' }, force: true } as const;
     const caller = { actor: 'anonymous', origin: '127.0.0.1:5000' };

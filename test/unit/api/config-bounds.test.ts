@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 
-it('no more than configKeysMax keys are created; those that are there still change', async () => {
+it('rejects new keys at configKeysMax, but still updates existing ones', async () => {
   const double = new ConfigDouble();
   await double.put('old', '1');
   const size = vi.spyOn(double.replica.state.table('config'), 'size', 'get');
@@ -13,7 +13,7 @@ it('no more than configKeysMax keys are created; those that are there still chan
   expect(await double.put('old', '2')).toMatchObject({ version: 2 });
 });
 
-it('a member has no more than configWatchesMax watches, and room again when one ends', async () => {
+it('limits watches to configWatchesMax, and frees a slot when one ends', async () => {
   const double = new ConfigDouble();
   const watches = Array.from({ length: apiBounds.configWatchesMax }, () => double.watch({ prefix: 'a' }));
   for (const watch of watches) await watch.next();

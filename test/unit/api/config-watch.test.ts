@@ -21,7 +21,7 @@ function shown({ entries, kind, more, toRevision }: ConfigBatch): string {
 }
 
 describe('a watch of keys', () => {
-  it('has the keys of its prefix, then each change, and nothing about others', async () => {
+  it('sends a snapshot and then changes, only for its prefix', async () => {
     const double = new ConfigDouble();
     await double.put('a/1', 'x');
     await double.put('b/1', 'x');
@@ -38,7 +38,7 @@ describe('a watch of keys', () => {
     ]);
   });
 
-  it('says every five seconds that it has missed nothing, however much else changes', async () => {
+  it('sends progress every five seconds, even while other keys change', async () => {
     const double = new ConfigDouble();
     await double.put('b', '0');
     const watch = double.watch({ prefix: 'a' });
@@ -52,7 +52,7 @@ describe('a watch of keys', () => {
     expect(shown(must((await progress).value ?? undefined, 'a batch'))).toBe('progress 6');
   });
 
-  it('goes on where another one ended, and begins again if that is unknown here', async () => {
+  it('resumes from a revision, and resets if the revision is unknown', async () => {
     const double = new ConfigDouble();
     await double.put('a', '1');
     await double.put('a', '22');
@@ -97,7 +97,7 @@ describe('a watch of keys', () => {
     expect(shown(await next(double, double.watch({ namespace: 'quiet', resumeRevision: 1 })))).toBe('reset 10011 a=1');
   });
 
-  it('ends on a member that has heard no leader for configWatchAgeMsMax, and when its client goes', async () => {
+  it('ends after configWatchAgeMsMax without leader contact, or when its client leaves', async () => {
     const double = new ConfigDouble();
     await double.put('a', '1');
     double.replica.stateAgeMs = configWatchAgeMsMax + 1;

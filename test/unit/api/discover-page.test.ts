@@ -1,4 +1,4 @@
-// Pages of a discover with a filter: short ones, empty ones, and what is looked at for each.
+// Pagination of a filtered Discover: short pages, empty pages and the scan limit.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
@@ -69,7 +69,7 @@ function expectedIds(count: number, taggedEvery: number): string[] {
 const blue = { tags: ['blue'] };
 
 describe('a discover with a filter', () => {
-  it('gives what matches in the order of ids, whatever the size of the page', async () => {
+  it('returns matches in id order for any page size', async () => {
     const h = new Harness();
     h.fill(1_000, 7);
     for (const pageSize of [0, 1, 10, 142, 143, 144, 5_000]) {
@@ -79,10 +79,10 @@ describe('a discover with a filter', () => {
     }
   });
 
-  it('looks at as many instances a page as it may, and goes on behind them', async () => {
+  it('stops at the scan limit, and continues on the next page', async () => {
     const h = new Harness();
     h.fill(scanMax, scanMax);
-    // Exactly as many as may be looked at: one page.
+    // Exactly at the scan limit: one page.
     expect((await h.pages({ filter: blue })).map(({ views }) => views.length)).toEqual([1]);
     h.replica.driver.register('cart', 'j');
     const pages = await h.pages({ filter: blue });
@@ -100,21 +100,21 @@ describe('a discover with a filter', () => {
       page?.views.reduce((sum, view) => sum + view.length + 4, 0) ?? 0;
     const some = await h.pages({ filter: blue });
     expect(idsOf(some)).toEqual(expectedIds(1_400, 2));
-    // What is looked at counts, whether it matches or not: it is what the page costs.
+    // All scanned instances count, matching or not, because they determine the cost of the page.
     expect(some.map((page) => Math.round((10 * bytesOf(page)) / apiBounds.pageBytesMax))).toEqual([5, 5, 4]);
     const whole = await h.discover({ filter: { metadata: [{ key: 'text', operator: 3 }] } });
     expect(bytesOf(whole)).toBeLessThan(apiBounds.pageBytesMax - 1_000);
     expect(bytesOf(whole)).toBeGreaterThan(apiBounds.pageBytesMax * 0.9);
   });
 
-  it('says whether the service is known, also where nothing matches', async () => {
+  it('reports whether the service is known, even if nothing matches', async () => {
     const h = new Harness();
     expect(await h.discover({ filter: blue })).toMatchObject({ known: false, views: [], nextPageToken: '' });
     h.fill(1, 2);
     expect(await h.discover({ filter: { tags: ['red'] } })).toMatchObject({ known: true, views: [] });
   });
 
-  it('takes a token with the filter that it was given for, written in whatever order', async () => {
+  it('accepts a page token with an equivalent filter in any order', async () => {
     const h = new Harness();
     h.fill(4, 1);
     const zones = ['z1', 'z2'];

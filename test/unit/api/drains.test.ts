@@ -45,7 +45,7 @@ describe('a drain', () => {
     [{ zone: 'z2' }, 2, ['a']],
     [{ all: true }, 3, []],
     [{ id: 'gone' }, 0, ['a', 'b', 'c']],
-  ])('of %j takes out %i instances until it ends', async (selector, instances, left) => {
+  ])('of %j excludes %i instances until it ends', async (selector, instances, left) => {
     const double = filled();
     const answer = await drain(double, { selector, reason: 'disk' });
     expect(answer).toMatchObject({ instances, header: { revision: double.replica.driver.revision } });
@@ -55,7 +55,7 @@ describe('a drain', () => {
     expect(await undrain(double, { selector })).toMatchObject({ existed: false });
   });
 
-  it('never makes an answer degraded: nothing is returned that an operator took out', async () => {
+  it('never causes a degraded response: drained instances are never returned', async () => {
     const double = filled();
     double.judge('a', 2);
     await drain(double, { selector: { all: true } });
@@ -63,7 +63,7 @@ describe('a drain', () => {
     expect(await double.api.resolve(request, caller)).toMatchObject({ endpoints: [], degraded: false, registered: 3 });
   });
 
-  it('covers instances that register while it lasts, and is explained with who and why', async () => {
+  it('covers instances that register later, and Explain shows its author and reason', async () => {
     const double = filled();
     await drain(double, { selector: { version: '2' }, reason: 'bad build', ttlMs: 60_000 });
     double.register('d', { version: '2' });
@@ -91,7 +91,7 @@ describe('a drain', () => {
     expect(await drain(double, { ...wish, ttlMs: 60_000 })).toMatchObject({ header: { revision: revision + 4 } });
   });
 
-  it('is put anew when it is repeated below feature level 8, as older members do', async () => {
+  it('is rewritten when repeated below feature level 8, as on older members', async () => {
     const double = filled({ level: 7 });
     await drain(double, { selector: { all: true } });
     const { revision } = double.replica.driver;
@@ -115,7 +115,7 @@ describe('a drain', () => {
     expect(await callable(double)).toEqual(['a', 'b', 'c']);
   });
 
-  it('is refused beyond drainsMax of a cluster, except in the place of an equal one', async () => {
+  it('is rejected above drainsMax, unless it replaces an existing one', async () => {
     const double = filled();
     const nth = (i: number) => drain(double, { selector: { id: `i${i}` } });
     for (let i = 1; i < apiBounds.drainsMax; i++) {
@@ -147,7 +147,7 @@ describe('a drain', () => {
     await expect(refused).rejects.toThrow('selector: needs feature level 6');
   });
 
-  it('needs the right to operate the service, and leaves a line for the audit log', async () => {
+  it('needs the operate permission, and is written to the audit log', async () => {
     const changes: AccessChange[] = [];
     const double: TrafficDouble = new TrafficDouble({
       access: new Access({

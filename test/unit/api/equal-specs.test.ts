@@ -31,7 +31,7 @@ describe('metadata in another order', () => {
     expect(one?.length).toBe(sent[0]?.length);
   });
 
-  it('is the same request: a retry is answered with the first result', async () => {
+  it('is the same request: a retry returns the first result', async () => {
     const api = apiOfDouble();
     const register = (metadata: Record<string, string>) =>
       api.register(parseRegister(registerBytes({ metadata }, { ttlMs: 10_000, requestId: 'r1' })), caller);

@@ -98,7 +98,7 @@ it('a read fails if its credential was revoked or has expired since it arrived',
   }
 });
 
-it('a stream that uses the lease of another identity ends when its caller is no operator any more', async () => {
+it('a stream that uses a foreign lease ends when its caller loses the operate permission', async () => {
   const { access, as, cluster, registry } = await setUp();
   const { leaseId } = await cluster.outcome(registry.grantLease({ ttlMs: 60_000, requestId: '' }, as('pay')));
   await cluster.hashes();

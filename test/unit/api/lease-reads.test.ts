@@ -19,7 +19,7 @@ function setUp(): { readonly replica: ReplicaDouble; readonly api: ReplicatedReg
 }
 
 describe('GetLease', () => {
-  it('says what a lease holds, whether it is a session, and refuses one that is not there', async () => {
+  it('describes a lease or session, and rejects an unknown one', async () => {
     const { replica, api } = setUp();
     const { leaseId } = await api.grantLease({ ttlMs: 5_000, requestId: '' }, caller);
     replica.driver.apply({ kind: 'open-session', ttlMs: 6_000 });
@@ -38,7 +38,7 @@ describe('GetLease', () => {
 });
 
 describe('RenewLease', () => {
-  it('answers the time to live, and refuses what is not there or of another cluster', async () => {
+  it('returns the TTL, and rejects a lease that is unknown or from another cluster', async () => {
     const { api } = setUp();
     const { leaseId } = await api.grantLease({ ttlMs: 5_000, requestId: '' }, caller);
     expect(await api.renewLease({ leaseId, clusterId: '' }, caller)).toBe(5_000);
@@ -51,7 +51,7 @@ describe('RenewLease', () => {
     }
   });
 
-  it('asks to come again where no leader confirms it in time', async () => {
+  it('returns a retryable error if no leader confirms in time', async () => {
     const { replica, api } = setUp();
     replica.renew = (leaseIds) =>
       Promise.resolve(leaseIds.map((leaseId) => ({ leaseId, status: 'unavailable', ttlMs: 0 })));

@@ -1,4 +1,4 @@
-// What needs feature level 4 of the cluster: refused below it by the field's name.
+// Features of level 4, which lower levels reject with a field error.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { parseRegister, parseSetStatus, parseUpdate } from '../../../src/registry/api/registry/parse-writes.ts';
@@ -38,7 +38,7 @@ function specIn({ state }: ReplicaDouble): rollcall.v1.InstanceSpec {
 }
 
 describe('an update with if_modify_revision', () => {
-  it('is refused where another one came between, and loses nothing', async () => {
+  it('is rejected after a concurrent update, so that none is lost', async () => {
     const { api, replica } = await registered(4);
     const first = await api.update(update('1', 1), caller);
     expect(first).toMatchObject({ changed: true, header: { revision: 2 } });
@@ -52,7 +52,7 @@ describe('an update with if_modify_revision', () => {
     expect(await api.update(update('2', first.header.revision), caller)).toMatchObject({ changed: true });
   });
 
-  it('is refused below level 4 by its name, and without it an update goes through', async () => {
+  it('is rejected below level 4, where an unconditional update still works', async () => {
     const { api, replica } = await registered(3);
     await expect(api.update(update('1', 1), caller)).rejects.toMatchObject({
       reason: 'INVALID_FIELD',
@@ -66,8 +66,8 @@ describe('an update with if_modify_revision', () => {
   });
 });
 
-describe('a registration that a member has completed', () => {
-  it('is answered alike when it is repeated after the level has risen, and another one is refused', async () => {
+describe('a registration with defaults filled in', () => {
+  it('can be retried after the level rises, while a different request is rejected', async () => {
     const { api, replica } = await registered(3);
     const asked = new Uint8Array([1]);
     const request = { ...parseRegister(registerBytes({}, { persistent: true, requestId: 'first' })), asked };
@@ -80,7 +80,7 @@ describe('a registration that a member has completed', () => {
 });
 
 describe('SetStatus', () => {
-  it('changes the status alone, once, and fenced where it is asked for', async () => {
+  it('changes only the status, is idempotent, and supports fencing', async () => {
     const { api, replica } = await registered(4);
     await api.update(update('1.2.3', 0), caller);
     const before = specIn(replica);
@@ -96,12 +96,12 @@ describe('SetStatus', () => {
     await expect(absent).rejects.toMatchObject({ reason: 'UNKNOWN_INSTANCE', field: 'key.id' });
   });
 
-  it('takes an instance that says nothing as up', async () => {
+  it('treats an unset status as UP', async () => {
     const { api } = await registered(4);
     expect(await api.setStatus(setStatus({ status: 2 }), caller)).toMatchObject({ changed: false });
   });
 
-  it('is refused below level 4 by the name of the field', async () => {
+  it('is rejected below level 4 with a field error', async () => {
     const { api } = await registered(3);
     const refused = api.setStatus(setStatus({ status: 3 }), caller);
     await expect(refused).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'status' });

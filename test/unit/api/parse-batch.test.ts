@@ -32,7 +32,7 @@ const edges: readonly (readonly [field: string, ok: Batch, refused: Batch])[] = 
 ];
 
 describe('a batch', () => {
-  it.each(edges)('is refused by %s', (field, ok, refused) => {
+  it.each(edges)('is rejected for an invalid %s', (field, ok, refused) => {
     expect(fieldOf(() => batch(ok))).toBe('');
     expect(fieldOf(() => batch(refused))).toBe(field);
   });
@@ -49,7 +49,7 @@ describe('a batch', () => {
     expect(parsed.items[1]?.spec.bytes).toEqual(new Uint8Array(v1.InstanceSpec.encode(plainSpec).finish()));
   });
 
-  it('says which lifetimes there are', () => {
+  it('gets an error that lists the lifetimes if it has none', () => {
     expect(refusalOf(() => batch({}))).toBe('lifetime: is missing, set one of ttl_ms, lease_id or persistent');
   });
 });

@@ -41,7 +41,7 @@ const parsers: readonly (readonly [parse: (bytes: Uint8Array) => unknown, valid:
 
 describe('requests about configuration', () => {
   it.each(parsers.map(([parse, valid]) => [parse.name, parse, valid.finish()] as const))(
-    '%s takes what is valid, and refuses anything else by a typed error',
+    '%s accepts valid input, and rejects anything else with a typed error',
     (_name, parse, valid) => {
       expect(fieldOf(() => parse(valid))).toBe('');
       const changed = fc
@@ -90,7 +90,7 @@ describe('requests about configuration', () => {
         return parseTxnConfig(v1.TxnConfigRequest.encode({ compare, then: [operation] }).finish());
       },
     ],
-  ])('are refused by %s', (field, parse) => {
+  ])('are rejected for an invalid %s', (field, parse) => {
     expect(fieldOf(parse)).toBe(field);
   });
 });

@@ -69,7 +69,7 @@ const edges: readonly (readonly [field: string, ok: Filter, refused: Filter])[] 
 ];
 
 describe('a filter', () => {
-  it.each(edges)('is refused by %s', (field, ok, refused) => {
+  it.each(edges)('is rejected for an invalid %s', (field, ok, refused) => {
     expect(fieldOf(() => discoverWith(ok))).toBe('');
     expect(fieldOf(() => watchWith({ filter: ok }))).toBe('');
     expect(fieldOf(() => discoverWith(refused))).toBe(`filter.${field}`);
@@ -86,8 +86,8 @@ describe('a filter', () => {
     expect(fieldOf(() => discoverWith(three(201 + left)))).toBe('filter');
   });
 
-  it('is not taken with conditions that this version does not know', () => {
-    // A later version's condition passed over would let through what its sender does not want.
+  it('is rejected if it has unknown conditions', () => {
+    // Ignoring a newer version's condition would return unwanted instances.
     const filter = Buffer.from([0x0a, 1, 0x78, 0x68, 1]);
     const request = Buffer.concat([Buffer.from([0x12, 1, 0x61, 0x3a, filter.length]), filter]);
     expect(refusalOf(() => parseDiscover(request))).toMatch(
@@ -101,14 +101,14 @@ describe('a filter', () => {
     );
   });
 
-  it('matches all where it is absent or asks for nothing', () => {
+  it('matches everything if it is absent or empty', () => {
     expect(discoverWith({})).toBe(matchAll);
     expect(parseDiscover(v1.DiscoverRequest.encode({ service: 'cart' }).finish()).matcher).toBe(matchAll);
     const created = watchWith({});
     expect(created.kind === 'create' && created.request.matcher).toBe(matchAll);
   });
 
-  it('takes statuses packed or one by one', () => {
+  it('accepts packed and unpacked statuses', () => {
     const packed = Buffer.from([0x12, 1, 0x61, 0x3a, 4, 0x32, 2, 2, 4]);
     const single = Buffer.from([0x12, 1, 0x61, 0x3a, 4, 0x30, 4, 0x30, 2]);
     expect(parseDiscover(packed).matcher.key).toBe(parseDiscover(single).matcher.key);
@@ -118,7 +118,7 @@ describe('a filter', () => {
 });
 
 describe('a watch', () => {
-  it('is of one service, of those with a prefix, or of all', () => {
+  it('covers one service, a prefix, or all services', () => {
     const created = watchWith({ servicePrefix: 'ca', filter: { tags: ['x'] } });
     expect(created).toMatchObject({ kind: 'create', request: { service: '', servicePrefix: 'ca' } });
     expect(watchWith({})).toMatchObject({ kind: 'create', request: { service: '', servicePrefix: '' } });

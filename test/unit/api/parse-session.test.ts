@@ -68,12 +68,12 @@ const edges: readonly (readonly [field: string, ok: () => unknown, refused: () =
 ];
 
 describe('a message of a session', () => {
-  it.each(edges)('is refused by %s', (field, ok, refused) => {
+  it.each(edges)('is rejected for an invalid %s', (field, ok, refused) => {
     expect(fieldOf(ok)).toBe('');
     expect(fieldOf(refused)).toBe(field);
   });
 
-  it('opens a session, or goes on with one', () => {
+  it('opens or resumes a session', () => {
     expect(session({ open: { ttlMs: 5_000, requestId: 'r1' } })).toEqual({
       kind: 'open',
       request: { sessionId: 0, ttlMs: 5_000, requestId: 'r1', attachment: 0, clusterId: '' },
@@ -84,7 +84,7 @@ describe('a message of a session', () => {
     });
   });
 
-  it('is a sign of life, with whatever id', () => {
+  it('may be a ping with any id, or a leave', () => {
     expect(session({ ping: { pingId: 0 } })).toEqual({ kind: 'ping', pingId: 0 });
     expect(session({ leave: {} })).toEqual({ kind: 'leave' });
     expect(session({ ping: { pingId: Number.MAX_SAFE_INTEGER } })).toMatchObject({ pingId: Number.MAX_SAFE_INTEGER });
@@ -126,14 +126,14 @@ describe('a message of a session', () => {
     });
   });
 
-  it('names each instance once, whatever is done to it', () => {
+  it('may name each instance only once, across all kinds of operation', () => {
     const twice = (operation: Operation): string =>
       refusalOf(() => write({ operations: [...operations(5), operation, ...operations(7).slice(6)] }));
     const problem = 'write.operations[5]: names "shop/cart/i2" again, instances must be unique';
     expect(twice({ register: { instance: { ...plainSpec, id: 'i2' } } })).toBe(problem);
     expect(twice({ update: { instance: { ...plainSpec, id: 'i2' } } })).toBe(problem);
     expect(twice({ deregister: { key: { ...key, id: 'i2' } } })).toBe(problem);
-    // No namespace is the namespace `default`.
+    // An empty namespace means `default`.
     const bare = { register: { instance: { ...plainSpec, namespace: '', id: 'x' } } };
     const named = { deregister: { key: { namespace: 'default', service: 'cart', id: 'x' } } };
     expect(fieldOf(() => write({ operations: [bare, named] }))).toBe('write.operations[1]');

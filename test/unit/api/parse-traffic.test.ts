@@ -14,7 +14,7 @@ const { v1 } = rollcall;
 const service = 'web';
 
 describe('requests about callable instances', () => {
-  it('have defaults for what they leave out', () => {
+  it('have defaults for omitted fields', () => {
     const plain = { namespace: 'default', service, consistency: 'linearizable', minRevision: 0 };
     expect(parseResolve(v1.ResolveRequest.encode({ service }).finish())).toMatchObject({ ...plain, countMax: 1_000 });
     expect(parseExplain(v1.ExplainRequest.encode({ service }).finish())).toMatchObject({ ...plain, pageSize: 1_000 });
@@ -58,11 +58,11 @@ describe('requests about callable instances', () => {
     ['reason: has 257 bytes', drain({ selector: { all: true }, reason: 'r'.repeat(257) })],
     ['key: is required', () => parseReportHealth(new Uint8Array(0))],
     ['key.id: is required', () => parseReportHealth(v1.ReportHealthRequest.encode({ key: { service } }).finish())],
-  ])('are refused: %s', (problem, parse) => {
+  ])('are rejected: %s', (problem, parse) => {
     expect(refusalOf(parse)).toContain(problem);
   });
 
-  it('refuse a selector of a newer version, which could mean fewer instances', () => {
+  it('reject a selector of a newer version, which could mean fewer instances', () => {
     const selector = Buffer.from([0x20, 1, 0x28, 1]);
     const request = Buffer.concat([Buffer.from([0x12, 1, 0x61, 0x1a, selector.length]), selector]);
     expect(refusalOf(() => parseDrain(request))).toBe('selector: has fields that this member does not know');

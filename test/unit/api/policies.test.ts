@@ -28,7 +28,7 @@ function list(double: TrafficDouble, wish: rollcall.v1.ListPoliciesRequest.$Prop
 const resolve = (double: TrafficDouble, limit = 0) =>
   double.api.resolve(parseResolve(v1.ResolveRequest.encode({ service: 'web', limit, zone: 'a' }).finish()), caller);
 
-/** In percent, rounded to fives: who comes first in the answers to a caller in zone a. */
+/** How often each version comes first for a caller in zone a, in percent rounded to fives. */
 async function calls(double: TrafficDouble): Promise<Shares> {
   const counts: Record<string, number> = {};
   for (let i = 0; i < 4_000; i++) {
@@ -75,7 +75,7 @@ describe('a route', () => {
     expect(views.map((view) => v1.InstanceView.decode(view).route)).toEqual([null, null, null]);
   });
 
-  it('does not let checks hand a service to its canary', async () => {
+  it('does not send all traffic to the canary when the other checks fail', async () => {
     const double = filled();
     await route(double, { v2: 10 });
     double.judge('old', 1);
@@ -85,7 +85,7 @@ describe('a route', () => {
     expect(await resolve(double)).toMatchObject({ degraded: false, endpoints: [{ id: 'new' }] });
   });
 
-  it('is overdue after its date, and stays in force', async () => {
+  it('is overdue after its review date, but stays in force', async () => {
     const double = filled();
     await route(double, { v2: 10 });
     const timeMs = (await list(double, {})).policies[0]?.timeMs ?? 0;
@@ -112,7 +112,7 @@ describe('a route', () => {
     [{ route: { shares: Array.from({ length: 9 }, (_, i) => ({ version: `${i}` })) } }, 'route.shares'],
     [{ tls: { certificate: 'own' } }, 'tls.trust'],
     [{ tls: { trust: 'ca', names: [''] } }, 'tls.names[0]'],
-  ])('or secrets like %j are refused by %s', async (wish, field) => {
+  ])('or TLS policy like %j is rejected for an invalid %s', async (wish, field) => {
     await expect(set(filled(), wish)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field });
   });
 
@@ -121,7 +121,7 @@ describe('a route', () => {
   });
 });
 
-it('the history has who ordered what, removals too, the latest first', async () => {
+it('the history lists changes and removals with their authors, newest first', async () => {
   const double = filled();
   for (let i = 0; i < apiBounds.policyHistoryMax; i++) await route(double, { v2: i });
   await route(double, { v9: 1 }, 'other');
@@ -137,7 +137,7 @@ it('the history has who ordered what, removals too, the latest first', async () 
   expect((await list(double, {})).policies.map(({ service }) => service)).toEqual(['other', 'web']);
 });
 
-it('a cluster takes so many policies that the largest ones fit one answer', async () => {
+it('the policy limit lets even the largest policies fit in one response', async () => {
   const double = filled();
   const shares = Array.from({ length: 8 }, (_, i) => ({
     version: `${i}`.repeat(apiBounds.versionBytesMax),

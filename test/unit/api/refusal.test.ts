@@ -6,7 +6,7 @@ import type { RollcallError } from '../../../src/base/errors.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { driverAt, refusalCases } from '../state-machine/refusal-cases.ts';
 
-/** What callers get for each of the cases in a cluster of this feature level. */
+/** The error for each case at this feature level. */
 function errorsAt(featureLevel: number): RollcallError[] {
   return refusalCases.map(({ refused }) => {
     const result = must(driverAt(featureLevel).applyAll([refused]).results[0], 'result');
@@ -15,7 +15,7 @@ function errorsAt(featureLevel: number): RollcallError[] {
   });
 }
 
-it('gives callers the same reasons, fields and times to wait at every feature level', () => {
+it('returns the same reasons, fields and retry delays at every feature level', () => {
   const [older, newer] = [errorsAt(1), errorsAt(featureLevels['refusal-facts'])].map((errors) =>
     errors.map(({ reason, code, field, retryAfterMs, facts }) => ({ reason, code, field, retryAfterMs, facts })),
   );
@@ -26,11 +26,11 @@ it('gives callers the same reasons, fields and times to wait at every feature le
   expect(newer?.at(-1)?.retryAfterMs).toBe(apiBounds.overloadedRetryAfterMs);
 });
 
-it('passes a text on that was kept with the result', () => {
+it('uses the message stored with the result', () => {
   expect(errorsAt(1).map(({ message }) => message)).toEqual(refusalCases.map(({ text }) => text));
 });
 
-it('makes the text from the facts and the command otherwise', () => {
+it('builds the message from the facts and the command if none is stored', () => {
   expect(errorsAt(featureLevels['refusal-facts']).map(({ message }) => message)).toEqual([
     'default/web/new is not registered',
     'default/web/a is registered as incarnation 1',

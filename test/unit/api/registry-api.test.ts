@@ -59,7 +59,7 @@ async function errorOf(promise: Promise<unknown>): Promise<RollcallError> {
 }
 
 describe('writes', () => {
-  it('register, update and deregister one instance, with who and why', async () => {
+  it('register, update and deregister an instance, recording actor and reason', async () => {
     const { replica, api } = setUp();
     const first = await api.register(register('i', { requestId: 'r1' }), caller);
     expect(first).toEqual({
@@ -84,7 +84,7 @@ describe('writes', () => {
     expect(replica.commands[0]).toMatchObject({ ...caller, reason: '', requestId: 'r1' });
   });
 
-  it('answer what apply refuses as the error of that reason', async () => {
+  it('convert a rejection by apply into an error with the same reason', async () => {
     const { api } = setUp();
     await api.register(register('i'), caller);
     const taken = await errorOf(api.register(register('i', { ifAbsent: true }), caller));
@@ -96,7 +96,7 @@ describe('writes', () => {
     expect(lease.reason).toBe('UNKNOWN_LEASE');
   });
 
-  it('register many at one revision, or none', async () => {
+  it('register a batch atomically', async () => {
     const { replica, api } = setUp();
     const item = (id: string, rest: Partial<BatchRegisterItem> = {}): BatchRegisterItem => {
       return { spec: register(id).spec, ifAbsent: false, ifIncarnation: 0, keepEqual: false, ...rest };
@@ -125,7 +125,7 @@ describe('writes', () => {
     expect((await api.discover(discover, caller)).views.length).toBe(3);
   });
 
-  it('say until when their caller waits', async () => {
+  it('pass on the deadline of their caller', async () => {
     const { replica, api } = setUp();
     await api.register(register('i'), { ...caller, deadlineMs: 1_234 });
     await api.grantLease({ ttlMs: 3_000, requestId: '' }, caller);
@@ -146,7 +146,7 @@ describe('writes', () => {
     expect(await api.revokeLease({ leaseId, requestId: '', reason: '' }, caller)).toMatchObject({ existed: false });
   });
 
-  it('pass on what the replica rejects with', async () => {
+  it('propagate replica errors', async () => {
     const { replica, api } = setUp();
     replica.refusal = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 10 });
     expect(await errorOf(api.register(register('i'), caller))).toBe(replica.refusal);
@@ -157,7 +157,7 @@ describe('writes', () => {
 });
 
 describe('reads', () => {
-  it('are behind a barrier, or say how old they may be', async () => {
+  it('wait for a barrier, or report their staleness', async () => {
     const { replica, api } = setUp();
     await api.register(register('i'), caller);
     const fresh = await api.discover(discover, caller);
@@ -181,7 +181,7 @@ describe('reads', () => {
     expect(await api.discover({ ...discover, service: 'nobody' }, caller)).toMatchObject({ known: false, views: [] });
   });
 
-  it('wait for min_revision only where it is not applied', async () => {
+  it('wait for min_revision only if it is not applied yet', async () => {
     const { replica, api } = setUp();
     await api.register(register('i'), caller);
     await api.discover({ ...discover, consistency: 'stale', minRevision: 1 }, caller);
@@ -191,7 +191,7 @@ describe('reads', () => {
     expect(replica.waits).toEqual([2, 3]);
   });
 
-  it('come in pages by size, each continued by its token', async () => {
+  it('are paginated by size and page token', async () => {
     const { api } = setUp();
     for (let i = 0; i < 5; i++) await api.register(register(`i${i}`), caller);
     const seen: number[] = [];
@@ -231,7 +231,7 @@ describe('reads', () => {
     expect(second.nextPageToken).toBe('');
   });
 
-  it('refuse a token of another query, or none of ours', async () => {
+  it('reject a page token that is invalid or from another query', async () => {
     const query = { kind: 'discover', namespace: 'n', name: 's', filter: 'f' } as const;
     const token = encodePageToken({ query, firstRevision: 7, last: 'id' });
     expect(decodePageToken(token, query)).toMatchObject({ firstRevision: 7, last: 'id' });
@@ -264,7 +264,7 @@ describe('reads', () => {
     expect(long.length).toBeLessThanOrEqual(apiBounds.pageTokenBytesMax);
   });
 
-  it('refuse a token of a revision that the cluster never had', async () => {
+  it('reject a token of a revision that the cluster never had', async () => {
     const { replica, api } = setUp();
     await api.register(register('i'), caller);
     const tokenOf = (firstRevision: number): string => {
@@ -282,7 +282,7 @@ describe('reads', () => {
 });
 
 describe('calls in flight', () => {
-  it('are bounded: one more is refused with a hint, and room comes back', async () => {
+  it('are limited: excess calls get a retry hint until a slot is free', async () => {
     const { replica, api } = setUp();
     replica.held = [];
     const calls = Array.from({ length: apiBounds.callsInFlightMax }, () => api.discover(discover, caller));
@@ -294,7 +294,7 @@ describe('calls in flight', () => {
     expect(await api.discover(discover, caller)).toMatchObject({ known: false });
   });
 
-  it('give their place back when they fail', async () => {
+  it('release their slot when they fail', async () => {
     const { replica, api } = setUp(1);
     replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 10 });
     for (let i = 0; i < 3; i++) expect((await errorOf(api.register(register('i'), caller))).reason).toBe('NO_LEADER');
@@ -302,7 +302,7 @@ describe('calls in flight', () => {
 });
 
 describe('status', () => {
-  it('names all members in order, with what is known of each', () => {
+  it('lists all members in order, with their status', () => {
     const { replica } = setUp();
     replica.driver.register('cart', 'i');
     replica.clock.advance(500);

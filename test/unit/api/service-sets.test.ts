@@ -11,14 +11,14 @@ function query(service: string, changes: Partial<SetQuery> = {}): SetQuery {
   return { namespace: 'default', service, endpoint: '', protocol: '', matcher: matchAll, ...changes };
 }
 
-/** What is in the set, and what it was made of: a set that was kept has the same objects. */
+/** Returns the set and its contents; a cached set has the same objects. */
 function read(sets: ServiceSets, { state }: RegistryDriver, wanted: SetQuery) {
   const { callable, registered, set } = sets.of(state, wanted);
   return { ids: set.instances.map(({ id }) => id).toSorted(), callable, registered, set };
 }
 
 describe('ServiceSets', () => {
-  it('follows random changes, whatever it knew before', () => {
+  it('matches a fresh read after random changes', () => {
     const change = fc.record({
       service: fc.constantFrom('web', 'web2', 'db'),
       id: fc.constantFrom('a', 'b', 'c', 'd'),
@@ -47,7 +47,7 @@ describe('ServiceSets', () => {
     );
   });
 
-  it('decodes nothing again if nothing has changed, and only what has changed otherwise', () => {
+  it('decodes only changed instances', () => {
     const driver = new RegistryDriver();
     const sets = new ServiceSets();
     for (const id of ['a', 'b', 'c']) driver.register('web', id);
@@ -76,7 +76,7 @@ describe('ServiceSets', () => {
     }
   });
 
-  it(`keeps ${apiBounds.decodedSetsMax} sets (decodedSetsMax), those that were used last`, () => {
+  it(`caches the ${apiBounds.decodedSetsMax} most recently used sets (decodedSetsMax)`, () => {
     const driver = new RegistryDriver();
     const sets = new ServiceSets();
     const { decodedSetsMax } = apiBounds;

@@ -14,7 +14,7 @@ function question(service: string, changes: Partial<ServiceQuestion> = {}): Serv
   return { namespace: 'default', service, endpoint: '', protocol: '', matcher: matchAll, ...changes };
 }
 
-/** A view of a state whose changes the test tells it. */
+/** A view whose change notifications the test triggers. */
 function viewed(historyRevisionsMax?: number, access?: Access) {
   const driver = new RegistryDriver(historyRevisionsMax);
   let source = driver;
@@ -32,14 +32,14 @@ function viewed(historyRevisionsMax?: number, access?: Access) {
     access,
   });
   const woken: string[] = [];
-  /** Names of the readers that have got another answer since the last call. */
+  /** Returns the names of the readers that got a new result since the last call. */
   const change = async (make: () => void): Promise<string[]> => {
     make();
     for (const listener of applied) listener({ ...driver.takeTurn(), sessions: [] });
     await new Promise(setImmediate);
     return woken.splice(0);
   };
-  /** @param by Has the state that takes the place of the present one. Default: the same as loaded from a snapshot. */
+  /** @param by Holds the replacement state. Default: the current state, reloaded from a snapshot. */
   const replace = async (by = driver): Promise<string[]> => {
     source = by;
     const revision = by.replace();
@@ -58,7 +58,7 @@ function viewed(historyRevisionsMax?: number, access?: Access) {
 }
 
 describe('a view of services', () => {
-  it('wakes a reader only if the answer to its question differs', async () => {
+  it('notifies a reader only if its query result changes', async () => {
     const { change, driver, follow } = viewed();
     driver.register('web', 'a');
     follow('any', question('web'));
@@ -66,14 +66,14 @@ describe('a view of services', () => {
     follow('everything', question('web', { everything: true }));
     follow('db', question('db'));
     expect(await change(() => driver.register('api', 'x'))).toEqual([]);
-    // Its version is no part of where it is called, but shown to those who want everything.
+    // This change does not affect callers, but readers with `everything` see it.
     expect(await change(() => driver.register('web', 'a'))).toEqual(['everything']);
     expect(await change(() => driver.register('web', 'b'))).toEqual(['any']);
     expect(await change(() => driver.deregister('web', 'a'))).toEqual(['only a']);
     expect(await change(() => driver.register('db', 'x'))).toEqual(['db']);
   });
 
-  it('evaluates a question once for all its readers', async () => {
+  it('evaluates a query once for all its readers', async () => {
     const { change, driver, follow } = viewed();
     driver.register('web', 'a');
     let looks = 0;
@@ -84,7 +84,7 @@ describe('a view of services', () => {
     expect(looks).toBe(1);
   });
 
-  it('answers at once if the service has changed since', async () => {
+  it('returns at once if the service has changed since the given revision', async () => {
     const { driver, view } = viewed();
     driver.register('web', 'a');
     const { revision } = view.of(question('web'), caller);
@@ -92,7 +92,7 @@ describe('a view of services', () => {
     expect(await view.next(question('web'), revision, caller, never)).toMatchObject({ callable: 2, revision: 2 });
   });
 
-  it('has a revision for each service that never falls, also when its last instance has left', async () => {
+  it('never lowers the revision of a service, even after its last instance has left', async () => {
     const { driver, replace, view } = viewed(2);
     const revisionOf = (service: string): number => view.of(question(service), caller).revision;
     driver.register('web', 'a');
@@ -107,7 +107,7 @@ describe('a view of services', () => {
     expect([revisionOf('web'), revisionOf('db')]).toEqual([forgotten, 6]);
   });
 
-  it('wakes nobody for a state from another member that says the same', async () => {
+  it('notifies nobody if the state is replaced by an equal one', async () => {
     const { change, driver, follow, replace } = viewed();
     driver.register('web', 'a');
     follow('web', question('web'));
@@ -124,7 +124,7 @@ describe('a view of services', () => {
     expect(await replace(other)).toEqual(['web']);
   });
 
-  it('checks the right to read again before an answer leaves, and forgets who gives up', async () => {
+  it('rechecks the read permission before returning, and removes aborted readers', async () => {
     let isAllowed = true;
     const check = (): undefined => {
       if (!isAllowed) throw new RollcallError('PERMISSION_DENIED', 'no');

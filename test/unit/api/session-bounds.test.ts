@@ -1,4 +1,4 @@
-// The bounds of what sessions hold of a member, as they are where nothing else is configured.
+// The default limits on the resources that sessions use on a member.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
@@ -14,7 +14,7 @@ import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 const sink: SessionSink = { send: () => undefined, end: () => undefined };
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
 
-/** Answers no write, and keeps what it is asked to renew. */
+/** Never completes a write, and records renewals. */
 class SilentReplica extends ReplicaDouble {
   readonly renewals: (readonly number[])[] = [];
 
@@ -29,7 +29,7 @@ class SilentReplica extends ReplicaDouble {
 }
 
 describe('a member', () => {
-  it('has sessionStreamsMax streams of sessions, and room again when one is over', () => {
+  it('limits session streams to sessionStreamsMax, and frees a slot when one ends', () => {
     const replica = new SilentReplica();
     const onFatal = (error: unknown): never => {
       throw error;
@@ -47,7 +47,7 @@ describe('a member', () => {
     open();
   });
 
-  it('has sessionWritesInFlightMax writes of sessions with the leader, the others wait', async () => {
+  it('limits session writes in flight to sessionWritesInFlightMax, and queues the rest', async () => {
     const slots = new SessionSlots();
     for (let i = 0; i < apiBounds.sessionWritesInFlightMax; i++) await slots.enter();
     let entered = false;
@@ -59,7 +59,7 @@ describe('a member', () => {
     expect([entered, slots.inFlight]).toEqual([true, apiBounds.sessionWritesInFlightMax]);
   });
 
-  it('is full with sessionBytesQueuedMax bytes of writes that wait', () => {
+  it('is full at sessionBytesQueuedMax queued bytes', () => {
     const slots = new SessionSlots();
     slots.addBytes(apiBounds.sessionBytesQueuedMax - 1);
     expect(slots.full).toBe(false);
@@ -67,7 +67,7 @@ describe('a member', () => {
     expect(slots.full).toBe(true);
   });
 
-  it('has sessionRenewalsMax sessions renewed in one batch', () => {
+  it('renews at most sessionRenewalsMax sessions per batch', () => {
     const replica = new SilentReplica();
     const renewals = new SessionRenewals(replica, replica.clock);
     for (let id = 1; id <= apiBounds.sessionRenewalsMax + 1; id++) renewals.renew(id, () => undefined);

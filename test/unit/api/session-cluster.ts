@@ -39,7 +39,7 @@ export class TestStream implements SessionSink {
     return this.answers.filter((answer): answer is Answer<Kind> => answer.kind === kind);
   }
 
-  /** The first answer of a kind that fits. */
+  /** The first matching response of a kind. */
   next<Kind extends SessionAnswer['kind']>(
     kind: Kind,
     fits: (answer: Answer<Kind>) => boolean = () => true,
@@ -66,7 +66,7 @@ export class TestStream implements SessionSink {
   }
 }
 
-/** A cluster on twins in memory with a hub of sessions at each member. */
+/** An in-memory cluster with a session hub on each member. */
 export class SessionCluster {
   readonly cluster: MemoryCluster;
   readonly fatal: unknown[] = [];
@@ -84,7 +84,7 @@ export class SessionCluster {
     return made;
   }
 
-  /** For a member that was started (again). */
+  /** Call this after a member starts or restarts. */
   addHub(id: string): void {
     const replica = this.cluster.replica(id);
     const onFatal = (error: unknown): void => void this.fatal.push(error);
@@ -116,7 +116,7 @@ export class SessionCluster {
   }
 
   async stop(): Promise<void> {
-    // What changed last is flushed in slices, which take their turns.
+    // The last changes are flushed in slices, over several turns.
     await this.cluster.run(500);
     await this.cluster.stop();
     const fatal = [...this.fatal, ...this.cluster.members.flatMap((member) => member.fatal)];

@@ -14,8 +14,8 @@ function held(cluster: SessionCluster, member: string): number {
   return cluster.cluster.replica(member).state.counts().instances;
 }
 
-describe('the streams of sessions', () => {
-  it('open at any member, carry writes out in order and answer each with its results', async () => {
+describe('session streams', () => {
+  it('open on any member, apply writes in order and return their results', async () => {
     const all = await SessionCluster.started();
     for (const { id: member } of all.cluster.members) {
       const { stream, sessionId } = await all.open(member);
@@ -38,7 +38,7 @@ describe('the streams of sessions', () => {
       const operations = Array.from({ length: apiBounds.sessionOperationsMax }, (_, i) => start(`${sequence}-${i}`));
       stream.call.receive({ kind: 'write', sequence, operations });
     }
-    // What was sent before the half-close is carried out before it.
+    // Writes sent before the half-close are applied first.
     stream.call.halfClose();
     expect(await stream.endReason()).toBe('');
     expect(stream.all('written').map(({ sequence }) => sequence)).toEqual([1, 2, 3]);
@@ -47,7 +47,7 @@ describe('the streams of sessions', () => {
     await all.stop();
   });
 
-  it('let only the time run when they break, and go on at another member without a change', async () => {
+  it('leave the session alive when they break, and resume on another member', async () => {
     const all = await SessionCluster.started();
     const { stream, sessionId } = await all.open('a', { ttlMs: 3_000 });
     await stream.write(1, [start('x')]);
@@ -56,7 +56,7 @@ describe('the streams of sessions', () => {
     await all.cluster.run(2_000);
     const { stream: next } = await all.open('b', { sessionId, attachment: 2 });
     expect(next.all('opened')[0]).toMatchObject({ sessionId, lastSequence: 1, instances: 1, header: { revision } });
-    // The first write again, whose answer may have been lost: the same result, and no change.
+    // A retry of the first write, as after a lost response: the same result, and no change.
     expect(await next.write(1, [start('x')])).toMatchObject([{ status: 'registered', incarnation: revision }]);
     for (let ping = 1; ping <= 6; ping++) {
       await all.cluster.run(1_000);
@@ -67,7 +67,7 @@ describe('the streams of sessions', () => {
     await all.stop();
   });
 
-  it('say that the session has ended when its time ran out', async () => {
+  it('report an expired session', async () => {
     const all = await SessionCluster.started();
     const { stream, sessionId } = await all.open('a', { ttlMs: 1_000 });
     await stream.write(1, [start('x')]);
@@ -78,7 +78,7 @@ describe('the streams of sessions', () => {
     await all.stop();
   });
 
-  it('answer a write of an earlier sequence, or of one too far ahead, with the field', async () => {
+  it('reject a write whose sequence is too old or too far ahead', async () => {
     const all = await SessionCluster.started();
     const { stream, sessionId } = await all.open('a');
     await stream.write(1, [start('x')]);
@@ -93,7 +93,7 @@ describe('the streams of sessions', () => {
     await all.stop();
   });
 
-  it('are refused above the bound of the member', async () => {
+  it('are rejected above the limit of the member', async () => {
     const all = await SessionCluster.started();
     const { stream } = await all.open('a');
     for (let ping = 0; ping <= apiBounds.sessionPingsQueuedMax; ping++)
@@ -116,7 +116,7 @@ describe('the streams of sessions', () => {
 });
 
 describe('two processes with one id', () => {
-  it('tell the one that lost it, and it never takes the id back by itself', async () => {
+  it('the replaced one is notified, and never reclaims the id automatically', async () => {
     const all = await SessionCluster.started();
     const { stream: first } = await all.open('a');
     const { stream: second } = await all.open('b');
@@ -140,7 +140,7 @@ describe('two processes with one id', () => {
     await all.stop();
   });
 
-  it('leave what the later one registered when the earlier one ends', async () => {
+  it('the later registration survives the end of the earlier session', async () => {
     const all = await SessionCluster.started();
     const { stream: first } = await all.open('a', { ttlMs: 1_000 });
     const { stream: second } = await all.open('b');
@@ -152,7 +152,7 @@ describe('two processes with one id', () => {
     await all.stop();
   });
 
-  it('learn on their next stream what they lost while they were away', async () => {
+  it('the next stream reports instances that were lost while disconnected', async () => {
     const all = await SessionCluster.started();
     const { stream, sessionId } = await all.open('a');
     await stream.write(1, [start('x'), start('y'), start('z')]);
@@ -173,15 +173,15 @@ describe('two processes with one id', () => {
   });
 });
 
-describe('a process that was cut off', () => {
-  it('finds its older stream ended, and what that one still brings is refused', async () => {
+describe('a partitioned client', () => {
+  it('has its old stream ended, and late writes on it rejected', async () => {
     const all = await SessionCluster.started();
     const leader = await all.cluster.leader();
     const far = other(all, leader);
     const near = other(all, leader, far);
     const { stream, sessionId } = await all.open(far);
     await stream.write(1, [start('x', 'first')]);
-    // The member of the old stream hears nobody: a write waits in it, and comes late.
+    // The old stream's member is partitioned, so a write waits there and arrives late.
     for (const id of [leader, near]) {
       all.cluster.network.cut(far, id);
       all.cluster.network.cut(id, far);
@@ -194,7 +194,7 @@ describe('a process that was cut off', () => {
       all.cluster.network.heal(far, id);
       all.cluster.network.heal(id, far);
     }
-    // Whether its write comes late or the news first.
+    // The result is the same whether the late write or the takeover arrives first.
     expect(await stream.endReason()).toBe('SESSION_TAKEN');
     await all.cluster.hashes();
     const view = Buffer.from(must(all.cluster.replica(far).state.view('default', 's', 'x'), 'view of x'));
@@ -204,7 +204,7 @@ describe('a process that was cut off', () => {
     await all.stop();
   });
 
-  it('finds its older stream at another member ended, though nothing comes over that any more', async () => {
+  it('has its old stream on another member ended, even if that is idle', async () => {
     const all = await SessionCluster.started();
     const { stream, sessionId } = await all.open('a');
     await all.open('b', { sessionId, attachment: 2 });
@@ -222,12 +222,12 @@ describe('a process that was cut off', () => {
     expect(await second.endReason()).toBe('SESSION_TAKEN');
     expect(await third.ping(1)).toBe(true);
     expect(third.ended).toBeUndefined();
-    // And a half-close of the one that was left does nothing.
+    // A half-close of the abandoned stream has no effect.
     expect(await third.write(1, [start('x')])).toMatchObject([{ status: 'registered' }]);
     await all.stop();
   });
 
-  it('ends nothing by the half-close of a stream that it left', async () => {
+  it('does not end its session by half-closing an abandoned stream', async () => {
     const all = await SessionCluster.started();
     const leader = await all.cluster.leader();
     const far = other(all, leader);
@@ -265,14 +265,14 @@ describe('a change of leader', () => {
       expect(results[0]?.status).toBe('registered');
     }
     const state = all.cluster.replica(member).state;
-    // A revision a write: none was applied twice.
+    // One revision per write: none was applied twice.
     expect(state.position.revision).toBe(20);
     expect(await stream.ping(1)).toBe(true);
     expect(state.counts()).toMatchObject({ instances: 20, sessions: 1 });
     await all.stop();
   });
 
-  it('gives a session its time in full again', async () => {
+  it('restarts the TTL of a session', async () => {
     const all = await SessionCluster.started();
     const leader = await all.cluster.leader();
     const member = other(all, leader);

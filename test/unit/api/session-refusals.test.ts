@@ -1,4 +1,4 @@
-// What a session's stream is told by a member that cannot go on with it.
+// The errors that a session stream gets from a member that cannot serve it.
 import { expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
@@ -10,7 +10,7 @@ import { RegistryState } from '../../../src/core/state-machine/registry-state.ts
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SessionCluster, start } from './session-cluster.ts';
 
-/** Its hash is another than that of equal states from when the test says so. */
+/** A state whose hash diverges when the test says so. */
 class OddState extends RegistryState {
   readonly #isOdd: () => boolean;
 
@@ -25,7 +25,7 @@ class OddState extends RegistryState {
   }
 }
 
-it('ends the streams of a member whose state differs from the majority, and tells them nothing out of it', async () => {
+it('a diverged member ends its streams, and sends them nothing from its state', async () => {
   let odd = '';
   const all = await SessionCluster.started({ createState: (id) => new OddState(() => odd === id) });
   const leader = await all.cluster.leader();
@@ -34,7 +34,7 @@ it('ends the streams of a member whose state differs from the majority, and tell
   await stream.write(1, [start('x')]);
   const { stream: rival } = await all.open(must(sound, 'another follower'));
   odd = must(member, 'follower');
-  // Hashes are taken where something is applied.
+  // Hashes are computed only when something is applied.
   await rival.write(1, [start('y')]);
   await all.cluster.until('the odd member to fence itself', () =>
     all.cluster.replica(odd).status().fenced ? true : undefined,
@@ -49,7 +49,7 @@ it('ends the streams of a member whose state differs from the majority, and tell
   await all.stop();
 });
 
-/** Refuses each command as apply does where too many request ids are remembered. */
+/** Rejects every command, as apply does when the request id table is full. */
 class FullReplica extends ReplicaDouble {
   executed = 0;
 
@@ -60,7 +60,7 @@ class FullReplica extends ReplicaDouble {
   }
 }
 
-it('says when to come again where too many request ids are remembered, and does not ask again itself', async () => {
+it('returns a retry delay, and does not retry itself, when the request id table is full', async () => {
   const replica = new FullReplica();
   const onFatal = (error: unknown): never => {
     throw error;
@@ -78,12 +78,12 @@ it('says when to come again where too many request ids are remembered, and does 
   expect([replica.executed, hub.streams]).toEqual([1, 0]);
 });
 
-/** Lets every promise that can go on do so. */
+/** Flushes pending promises. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Nobody can tell the outcome of the first try of each command. */
+/** The first attempt of each command has an unknown outcome. */
 class ForgetfulReplica extends ReplicaDouble {
   readonly asked: Command[] = [];
 
@@ -96,7 +96,7 @@ class ForgetfulReplica extends ReplicaDouble {
   }
 }
 
-it('opens with an id of its own where the client gave none, the same at each try, so that it opens once', async () => {
+it('generates a request id if the client gave none, so that retries open only one session', async () => {
   const replica = new ForgetfulReplica();
   const onFatal = (error: unknown): never => {
     throw error;

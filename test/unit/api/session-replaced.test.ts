@@ -1,9 +1,9 @@
-// The state of a member is replaced by a snapshot while streams of sessions are open on it: no change was told.
+// A snapshot replaces a member's state while session streams are open, so there are no change events.
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { nameOf, SessionCluster, start } from './session-cluster.ts';
 
-it('tells the streams of a member what happened while it was too far behind for the log', async () => {
+it('notifies session streams of missed changes after a snapshot is installed', async () => {
   const all = await SessionCluster.started({ logKeepBytes: 64 * 1024, segmentBytes: 256 * 1024 });
   const { cluster } = all;
   const leader = await cluster.leader();
@@ -24,7 +24,7 @@ it('tells the streams of a member what happened while it was too far behind for 
     cluster.network.cut(behind, id);
     cluster.network.cut(id, behind);
   }
-  // What was on its way to it when it was cut off still arrives: this comes behind it.
+  // Messages in flight at the partition still arrive; these entries come after them.
   for (let i = 0; i < 200; i++) await cluster.outcome(cluster.register(leader, `i${i}`, 2_000));
   const rival = await all.open(leader, { ttlMs });
   const [replaced] = await rival.stream.write(1, [start('x')]);

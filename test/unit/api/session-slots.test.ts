@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SessionSlots } from '../../../src/registry/api/sessions/session-slots.ts';
 
 describe('SessionSlots', () => {
-  it('lets as many in as it has room for, and the others in their order', async () => {
+  it('admits callers up to the limit, and queues the rest in order', async () => {
     const slots = new SessionSlots(2);
     const entered: number[] = [];
     const enter = (i: number): Promise<void> => slots.enter().then(() => void entered.push(i));
@@ -20,7 +20,7 @@ describe('SessionSlots', () => {
     expect(slots.inFlight).toBe(0);
   });
 
-  it('refuses those that wait where asked to, and lets in who comes behind them', async () => {
+  it('rejects all waiters on request, and admits later ones', async () => {
     const slots = new SessionSlots(1);
     await slots.enter();
     const refused = [slots.enter(), slots.enter()].map((entered) => entered.catch((error: unknown) => error));
@@ -34,7 +34,7 @@ describe('SessionSlots', () => {
     expect(slots.inFlight).toBe(1);
   });
 
-  it('is full at the bound on bytes, and not before', () => {
+  it('is full exactly at the byte limit', () => {
     const slots = new SessionSlots(1, 100);
     slots.addBytes(99);
     expect(slots.full).toBe(false);
@@ -45,7 +45,7 @@ describe('SessionSlots', () => {
     expect(() => slots.addBytes(-100)).toThrow('more bytes taken away than queued');
   });
 
-  it('keeps no place for those that have left while they waited', async () => {
+  it('removes waiters that have left from the queue', async () => {
     const slots = new SessionSlots(1);
     await slots.enter();
     const left = {};

@@ -1,5 +1,4 @@
-// One stream of a session between its client and a replica whose answers the test gives: what it waits for, and what is
-// left behind when it is over.
+// One session stream against a scripted replica: when it waits, and whether it cleans up.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
 import { apiBounds } from '../../../src/base/limits/bounds.ts';
@@ -11,7 +10,7 @@ import type { Command, CommandResult } from '../../../src/core/state-machine/typ
 import { clusterOfDouble, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { nameOf, start } from './session-cluster.ts';
 
-/** What was promised and can be kept by now. */
+/** Flushes pending promises. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve();
 }
@@ -57,7 +56,7 @@ function kinds({ answers }: TestStream): string[] {
 }
 
 describe('a stream that opens', () => {
-  it('is told nothing before its member has applied everything up to then', async () => {
+  it('receives nothing until its member has caught up', async () => {
     const { replica, open } = bound(new Harness());
     replica.held = [];
     const stream = open();
@@ -82,7 +81,7 @@ describe('a stream that opens', () => {
     };
     replica.held = [];
     expect([await tookOver(apiBounds.sessionStateAgeMsMax + 1), present.ended]).toEqual([false, undefined]);
-    // Once before it takes the session, and once behind that.
+    // One barrier before the takeover, and one after it.
     for (const commands of [2, 2]) {
       replica.release();
       await settled();
@@ -92,7 +91,7 @@ describe('a stream that opens', () => {
     expect(await tookOver(apiBounds.sessionStateAgeMsMax)).toBe(true);
   });
 
-  it('takes over no session of its own cluster with an id that was given in another one', async () => {
+  it('cannot take over a local session with an id from another cluster', async () => {
     const { replica, open } = bound(new Harness());
     const present = open();
     await settled();
@@ -104,7 +103,7 @@ describe('a stream that opens', () => {
     expect(present.ended).toBe('SESSION_TAKEN');
   });
 
-  it('is over where a later one has opened before it was told', async () => {
+  it('ends if a later stream attaches before it gets its response', async () => {
     const { replica, open } = bound(new Harness());
     const first = open();
     await settled();
@@ -119,7 +118,7 @@ describe('a stream that opens', () => {
   });
 });
 
-/** Carries a command out and loses the answer, as often as the test says. */
+/** Executes a command and loses the response, as often as the test says. */
 class ForgetfulReplica extends ReplicaDouble {
   toLose = 0;
 
@@ -131,7 +130,7 @@ class ForgetfulReplica extends ReplicaDouble {
   }
 }
 
-it('a write and an end whose answers are lost are asked for again, and applied once', async () => {
+it('a write and a close with lost responses are retried, and applied once', async () => {
   const replica = new ForgetfulReplica();
   const { open } = bound(new Harness(replica));
   const stream = open();
@@ -154,8 +153,8 @@ it('a write and an end whose answers are lost are asked for again, and applied o
   expect([stream.ended, replica.state.counts().instances]).toEqual(['', 0]);
 });
 
-describe('streams that are over leave nothing behind', () => {
-  it('of the turns to write, also where they were waiting to try again', async () => {
+describe('ended streams', () => {
+  it('release their write slots, even during a retry delay', async () => {
     const { hub, replica, open } = bound(new Harness());
     replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
     const opening = Array.from({ length: apiBounds.sessionWritesInFlightMax }, () => open());
@@ -172,7 +171,7 @@ describe('streams that are over leave nothing behind', () => {
     expect(hub.streams).toBe(1);
   });
 
-  it('of the room for bytes that wait', async () => {
+  it('release their queued bytes', async () => {
     const { replica, open } = bound(new Harness());
     replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
     const spec = { name: nameOf('x'), bytes: new Uint8Array(1024 * 1024), unknownFields: 0 };
@@ -186,7 +185,7 @@ describe('streams that are over leave nothing behind', () => {
   });
 });
 
-/** The parts of a harness, to be taken apart. */
+/** The harness's members, bound so that they can be destructured. */
 function bound(harness: Harness): {
   readonly hub: SessionHub;
   readonly replica: ReplicaDouble;

@@ -26,7 +26,7 @@ function joined(...parts: readonly (Uint8Array | readonly number[])[]): Uint8Arr
   return Buffer.concat(parts.map((part) => Buffer.from(part)));
 }
 
-/** One field with a length in front of its bytes. */
+/** A length-delimited field. */
 function sized(field: number, bytes: Uint8Array | readonly number[]): number[] {
   return [field * 8 + 2, bytes.length, ...bytes];
 }
@@ -79,22 +79,22 @@ describe('strict decoding', () => {
     ['an unknown varint longer than needed', joined(spec, [0xa0, 0x06, 0x80, 0x00]), 'MALFORMED_MESSAGE instance'],
   ];
   for (const [what, bytes, refusal] of cases) {
-    it(`refuses ${what}`, () => expect(refusalOf(() => checkSpec(bytes))).toMatch(refusal));
+    it(`rejects ${what}`, () => expect(refusalOf(() => checkSpec(bytes))).toMatch(refusal));
   }
 
-  it('names the request where the garbage is outside every field', () => {
+  it('reports garbage outside any field as a malformed message', () => {
     expect(refusalOf(() => parseRegister(Buffer.from([0x07])))).toBe('MALFORMED_MESSAGE');
     expect(refusalOf(() => parseRegister(Buffer.from('this is no protobuf')))).not.toBe('');
   });
 
-  it('refuses two members of a oneof', () => {
+  it('rejects two members of a oneof', () => {
     const bytes = joined(registerBytes(), [0x20, 0x01]);
     expect(refusalOf(() => parseRegister(bytes))).toMatch(/^lifetime: has ttl_ms and persistent/);
     const both = v1.WatchRequest.encode({ create: { watchId: 1 } }).finish();
     expect(refusalOf(() => parseWatch(joined(both, sized(2, [0x08, 1]))))).toMatch(/^request: has create and cancel/);
   });
 
-  it('takes a boolean of 0 and 1 only, and numbers up to 2^53 - 1', () => {
+  it('accepts only 0 and 1 as booleans, and numbers up to 2^53 - 1', () => {
     expect(refusalOf(() => parseRegister(joined(registerBytes(), [0x28, 2])))).toBe('if_absent: is 2, must be 0 to 1');
     expect(
       parseRegister(registerBytes({}, { ttlMs: 1_000, ifIncarnation: Number.MAX_SAFE_INTEGER })).ifIncarnation,
@@ -105,7 +105,7 @@ describe('strict decoding', () => {
     );
   });
 
-  it('keeps the bytes as they were sent, in memory of its own, and counts what it does not know', () => {
+  it('keeps a copy of the original bytes, and counts unknown fields', () => {
     const endpoint = [
       ...sized(1, text('main')),
       ...sized(2, text('grpc')),
@@ -130,19 +130,19 @@ describe('strict decoding', () => {
     expect(checked.bytes.buffer.byteLength).toBe(checked.bytes.length);
   });
 
-  it('takes lease ids packed and one by one', () => {
+  it('accepts packed and unpacked lease ids', () => {
     expect(parseKeepAlive(Buffer.from([0x0a, 2, 5, 6])).leaseIds).toEqual([5, 6]);
     expect(parseKeepAlive(Buffer.from([0x08, 5, 0x08, 6])).leaseIds).toEqual([5, 6]);
     expect(parseKeepAlive(Buffer.from([0x08, 5, 0x0a, 2, 7, 5])).leaseIds).toEqual([5, 7, 5]);
     expect(refusalOf(() => parseKeepAlive(Buffer.from([0x0a, 2, 0x85, 0x00])))).toMatch(/^lease_ids\[0\]: over-long/);
   });
 
-  it('stops at the first element too many', () => {
+  it('stops at the first element above the limit', () => {
     const million = Buffer.alloc(1_000_000, Buffer.from([0x22, 0]));
     expect(refusalOf(() => checkSpec(million))).toMatch(/^instance.endpoints: has more than 16 elements/);
   });
 
-  it('reads what protobufjs writes, for any spec within the bounds', () => {
+  it('decodes any valid spec that protobufjs writes', () => {
     const word = fc.stringMatching(/^[a-z0-9.-]{1,20}$/);
     const specs = fc.record({
       namespace: fc.oneof(fc.constant(''), word),
@@ -167,7 +167,7 @@ describe('strict decoding', () => {
   });
 });
 
-describe('any bytes', () => {
+describe('arbitrary bytes', () => {
   const parsers: Readonly<Record<string, readonly [parse: (bytes: Uint8Array) => unknown, valid: Uint8Array]>> = {
     checkSpec: [
       checkSpec,
@@ -192,15 +192,15 @@ describe('any bytes', () => {
   };
   const rounds = 20_000;
 
-  // Most of the time would go into stacks of errors that nobody looks at.
+  // Capturing unused stack traces would dominate the run time.
   const { stackTraceLimit } = Error;
   beforeAll(() => void (Error.stackTraceLimit = 0));
   afterAll(() => void (Error.stackTraceLimit = stackTraceLimit));
 
   for (const [name, [parse, valid]] of Object.entries(parsers)) {
-    it(`are parsed or refused by name: ${name}`, () => {
+    it(`are parsed or rejected with a typed error: ${name}`, () => {
       const random = new SeededRandom(7);
-      // How even the small numbers are does not matter here.
+      // Modulo bias does not matter here.
       let draws = Buffer.from(random.bytes(name, 1_024));
       let drawn = 0;
       const below = (limit: number): number => {

@@ -21,7 +21,7 @@ const drains: WatchedTable<string> = {
   bytesOf: (id) => id.length,
 };
 
-it('a watch follows any table that is described to it', async () => {
+it('a watch works for any table with a WatchedTable description', async () => {
   const { replica } = new ConfigDouble();
   const watches = new TableWatchHub({ replica, clock: replica.clock });
   const { signal } = new AbortController();

@@ -52,13 +52,13 @@ const plain: WatchCreateRequest = {
   progressIntervalMs: 0,
 };
 
-/** Promises that are resolved have run their continuations. */
+/** Flushes pending promises. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 10; i++) await Promise.resolve();
 }
 
 describe('a watch session', () => {
-  it('opens a linearizable watch behind a barrier, with what was applied until then', async () => {
+  it('opens a linearizable watch after a barrier, with everything applied until then', async () => {
     const h = new Harness();
     h.replica.held = [];
     h.create();
@@ -73,7 +73,7 @@ describe('a watch session', () => {
     expect(h.sink.responses()[0]?.header?.consistency).toBe(0);
   });
 
-  it('opens a stale watch without one, and says so', async () => {
+  it('opens a stale watch without a barrier, and marks it as stale', async () => {
     const h = new Harness();
     h.create({ consistency: 'stale' });
     await settled();
@@ -81,7 +81,7 @@ describe('a watch session', () => {
     expect(h.sink.responses()[0]?.header).toMatchObject({ consistency: 1, ageMs: 12 });
   });
 
-  it('ends a watch that waits for a revision in vain with that error, and no other', async () => {
+  it('ends only the watch whose wait for a revision fails', async () => {
     const h = new Harness();
     h.replica.driver.register('cart', 'i');
     h.replica.hub.applied(h.replica.driver.takeTurn());
@@ -113,7 +113,7 @@ describe('a watch session', () => {
     expect(h.sink.responses()[1]?.header).toMatchObject({ ageMs: 3 });
   });
 
-  it('begins anew where a client comes with a revision of another cluster, be it higher or lower', async () => {
+  it('resets a watch that resumes from a higher or lower revision of another cluster', async () => {
     const h = new Harness();
     h.replica.driver.register('cart', 'i');
     h.replica.driver.register('cart', 'j');
@@ -129,7 +129,7 @@ describe('a watch session', () => {
     expect(h.transcript().slice(2)).toEqual(['3 delta 1-2']);
   });
 
-  it('ends with what the replica refuses with', async () => {
+  it('ends watches with the error of the replica', async () => {
     const h = new Harness();
     h.replica.refusal = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 1 });
     h.create();
@@ -155,7 +155,7 @@ describe('a watch session', () => {
     expect(h.transcript().slice(2)).toEqual(['1 ended 0-0']);
   });
 
-  it('ends a watch that acknowledges what it was not sent, also while it is being opened', async () => {
+  it('ends a watch that acknowledges an unsent revision, even while it is opening', async () => {
     const h = new Harness();
     h.replica.driver.register('cart', 'i');
     h.replica.hub.applied(h.replica.driver.takeTurn());
@@ -219,7 +219,7 @@ describe('a watch session', () => {
     expect(h.transcript().filter((line) => line.endsWith('OVERLOADED')).length).toBe(2);
   });
 
-  it('counts the watches of a connection over all its streams, and those of another one apart', async () => {
+  it('counts watches per connection, across all its streams', async () => {
     const replica = new ReplicaDouble();
     const { hub } = replica;
     const api = new ReplicatedRegistryApi({
@@ -252,7 +252,7 @@ describe('a watch session', () => {
     expect([two.ends(), hub.counts().watches]).toEqual([['OVERLOADED'], 6]);
   });
 
-  it('tells a client that creates without reading to go, and has room for all ends until then', async () => {
+  it('rejects a client that creates watches without reading, and loses no end message', async () => {
     const h = new Harness();
     h.replica.held = [];
     h.sink.credit = 0;
@@ -261,7 +261,7 @@ describe('a watch session', () => {
     expect(() => {
       for (; refused < 5_000; refused++) h.create({ watchId: 2_000 + refused });
     }).toThrow(RollcallError);
-    // One was taken by the sink, which then said stop.
+    // The sink accepted one before it applied backpressure.
     expect(refused).toBe(1_001);
     h.replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 1 });
     h.replica.release();

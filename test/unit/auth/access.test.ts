@@ -9,7 +9,7 @@ import {
 } from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 
-/** The state of a member, and who may do what by it. */
+/** A member's state and its access rules. */
 function setUp(
   level: number = 5,
   isBehind: () => boolean = () => false,
@@ -27,7 +27,7 @@ function setUp(
 }
 
 describe.each(['off', 'trial'] as const)('while enforcement is %s', (enforcement) => {
-  it('a stream without the right to what it does may not outlive the switch', () => {
+  it('a stream without permission ends when enforcement is turned on', () => {
     const { access, change } = setUp();
     change({ kind: 'enforce', enforcement });
     const caller = { actor: 'cert:web', uses: new StreamUses() };
@@ -37,7 +37,7 @@ describe.each(['off', 'trial'] as const)('while enforcement is %s', (enforcement
     expect(access.endOf(caller)?.reason).toBe('RIGHTS_CHANGED');
   });
 
-  it('a write by a member that has not heard of the switch is refused when it is applied', () => {
+  it('apply rejects a write from a member that has not yet seen enforcement turned on', () => {
     const [behind, ahead] = [setUp(), setUp()];
     for (const { change } of [behind, ahead]) change({ kind: 'enforce', enforcement });
     ahead.change({ kind: 'enforce', enforcement: 'on' });
@@ -48,7 +48,7 @@ describe.each(['off', 'trial'] as const)('while enforcement is %s', (enforcement
   });
 });
 
-it('a stream that used the lease of another identity on trial may not outlive the switch', () => {
+it('a stream that used a foreign lease in trial mode ends when enforcement is turned on', () => {
   const { access, change, driver } = setUp();
   const rules = [{ verbs: ['register'], kind: 'service', name: '*' }] as const;
   change({ kind: 'put-role', name: 'all', rules, identities: ['cert:web'] });
@@ -61,7 +61,7 @@ it('a stream that used the lease of another identity on trial may not outlive th
   expect(access.endOf(caller)?.reason).toBe('RIGHTS_CHANGED');
 });
 
-it('a stream of a member may not outlive the removal of that member', () => {
+it('a stream with a member certificate ends when that member is removed', () => {
   const removed = new Set<string>();
   const { access } = setUp(
     5,
@@ -79,7 +79,7 @@ it('a cluster with members of an older version gets no command that they cannot 
   expect(setUp(4).access.check('Register', { actor: 'cert:web' }, () => ['default/db'])).toBeUndefined();
 });
 
-it('a member that has just started sends callers whose rights it does not know to another one', () => {
+it('a member that has just started returns NOT_SERVING instead of denying a call', () => {
   let isBehind = true;
   const { access, change } = setUp(5, () => isBehind);
   change({ kind: 'enforce', enforcement: 'on' });

@@ -24,12 +24,12 @@ function problemsIn(text: string): string[] {
   return (error?.issues ?? []).map(({ path, message }) => `${path.join('.')}: ${message}`);
 }
 
-describe('the group auth', () => {
+describe('the auth section', () => {
   it('may be missing', () => {
     expect(authSchema.parse(undefined)).toEqual({ administrators: [], jwt: [] });
   });
 
-  it('gives issuers with absolute paths', () => {
+  it('resolves the paths of issuers', () => {
     expect(issuersOf(authSchema.parse(parse(sample)), (path) => resolve('/etc/rollcall', path))).toEqual([
       {
         issuer: 'https://kubernetes.default.svc',
@@ -50,7 +50,7 @@ describe('the group auth', () => {
     ]);
   });
 
-  it('takes keys over plain http from loopback', () => {
+  it('accepts plain HTTP for keys on loopback', () => {
     for (const host of ['127.0.0.1', 'localhost', '[::1]']) {
       expect(problemsIn(sample.replace('keys.json', `http://${host}:8080/keys`))).toEqual([]);
     }
@@ -89,7 +89,7 @@ describe('the group auth', () => {
     ['an administrator of an unknown issuer', 'token:ci', 'jwt:c:x', /^administrators\.1: is of an issuer that/],
     ['an issuer as administrator', 'token:ci', '"jwt:b:"', /^administrators\.1: is of an issuer that/],
     ['a word as administrators', /\[cert.*/, 'anonymous', /^administrators: write a list of identities/],
-  ])('is refused with %s', (_name, from, to, problem) => {
+  ])('is rejected with %s', (_name, from, to, problem) => {
     const text = sample.replace(from, to);
     expect(text).not.toBe(sample);
     expect(problemsIn(text)).toEqual([expect.stringMatching(problem)]);

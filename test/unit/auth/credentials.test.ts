@@ -7,7 +7,7 @@ import { hashOfToken } from '../../../src/base/security/token-text.ts';
 import { accessTableName, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';
 
-it('refuses an identity of more than 256 bytes, and says what to use instead', async () => {
+it('rejects an identity of more than 256 bytes, and says what to use instead', async () => {
   const verify = async (subject: string) => ({ issuer: 'https://k', subject, expiresMs: 9e15 });
   const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
   const longest = 'x'.repeat(256 - 'jwt:https://k:'.length);
@@ -18,7 +18,7 @@ it('refuses an identity of more than 256 bytes, and says what to use instead', a
   });
 });
 
-it('asks no issuer about a text that is a token of this cluster, and refuses none while it may lack some', async () => {
+it('does not verify cluster tokens as JWTs, and denies no token while catching up', async () => {
   const driver = new Driver();
   driver.raiseLevel(5);
   const given = '8f0e3c5a-5d0b-4f2c-9a51-0c7f0d8be3a1';

@@ -90,8 +90,8 @@ const refusals: readonly (readonly [string, () => Promise<string>, RegExp])[] = 
   ['that is none', () => Promise.resolve(secret), /not a JWT/],
 ];
 
-describe('a token is refused', () => {
-  it.each(refusals)('%s, in words without the token', async (_name, make, problem) => {
+describe('a token is rejected', () => {
+  it.each(refusals)('%s, without revealing the token', async (_name, make, problem) => {
     const token = await make();
     const error = await refusalOf(await verifierWith(new KeysDouble(key)), token);
     expect([error.reason, error.cause]).toEqual(['UNAUTHENTICATED', undefined]);
@@ -107,7 +107,7 @@ describe('a token is refused', () => {
     expect((await refusalOf(verifier, 'x'.repeat(jwtBounds.tokenUnitsMax + 1))).message).toMatch(/more than 8192/);
   });
 
-  it('or means the same, whichever of its characters changes', async () => {
+  it('after any change of one character that alters its meaning', async () => {
     const verifier = await verifierWith(new KeysDouble(key));
     const token = await signed(clock, key);
     const change = fc.tuple(
@@ -140,7 +140,7 @@ describe('a verified token', () => {
     expect((await refusalOf(verifier, token)).message).toMatch(/has expired/);
   });
 
-  it('is refused after its key was withdrawn', async () => {
+  it('is rejected after its key was withdrawn', async () => {
     const keys = new KeysDouble(key, other);
     const verifier = await verifierWith(keys);
     const token = await signed(clock, key);
@@ -149,7 +149,7 @@ describe('a verified token', () => {
     expect((await refusalOf(verifier, token)).message).toMatch(/does not publish/);
   });
 
-  it('is forgotten when more recent ones fill the room', async () => {
+  it('is evicted from a full cache by newer ones', async () => {
     const verifier = await verifierWith(new KeysDouble(key), { verifiedMax: 2 });
     const tokens = await Promise.all(['a', 'b', 'c'].map((sub) => signed(clock, key, { sub })));
     for (const token of tokens) await verifier.verify(token);
@@ -173,7 +173,7 @@ describe('many tokens at once', () => {
     expect(await verifier.verify(await signed(clock, key))).toMatchObject({ subject: 'web' });
   });
 
-  it('are refused beyond the limit, with a hint to retry', async () => {
+  it('are rejected beyond the limit, with a hint to retry', async () => {
     const verifier = await verifierWith(new KeysDouble(key), { underWayMax: 2 });
     const tokens = await Promise.all(['a', 'b', 'c'].map((sub) => signed(clock, key, { sub })));
     const results = await Promise.allSettled(tokens.map((token) => verifier.verify(token)));
@@ -203,7 +203,7 @@ describe('the keys of an issuer', () => {
     expect(await verifier.verify(await signed(clock, renewed))).toMatchObject({ subject: 'web' });
   });
 
-  it('that were never read are no fault of the token', async () => {
+  it('cause a retryable error if they were never loaded', async () => {
     const verifier = await verifierWith(new KeysDouble());
     expect(await refusalOf(verifier, await signed(clock, key))).toMatchObject({
       reason: 'NOT_SERVING',

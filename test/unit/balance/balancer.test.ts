@@ -54,7 +54,7 @@ describe('zones', () => {
     expect(shares(from)).toEqual({ a1: 50, a2: 50 });
   });
 
-  it('give calls away when too many of their instances are missing', () => {
+  it('spill calls over when too many of their instances are missing', () => {
     const from = balancer({ zone: 'a' });
     from.update(all.slice(1), 0, 2);
     // One of two is left, and takes 1.4 times its usual load.
@@ -71,7 +71,7 @@ describe('zones', () => {
 });
 
 describe('a new instance', () => {
-  it('gets a share that grows', () => {
+  it('ramps up its share', () => {
     const from = balancer({ slowStartMs: 10_000 });
     from.update(named('a'), 0);
     from.update(named('a', 'b'), 1_000);
@@ -80,7 +80,7 @@ describe('a new instance', () => {
     expect(shares(from, 11_000)).toEqual({ a: 50, b: 50 });
   });
 
-  it('gets its full share if the caller is as new', () => {
+  it('skips slow start if the caller has just started too', () => {
     const from = balancer({ slowStartMs: 10_000 });
     from.update(named('a', 'b'), 0);
     expect(shares(from)).toEqual({ a: 50, b: 50 });
@@ -101,7 +101,7 @@ describe('an instance to which calls fail', () => {
     expect(shares(from, 3 * avoidMsMin)).toHaveProperty('a');
   });
 
-  it('counts once for all calls that were under way', () => {
+  it('is penalized once for all calls that were in flight', () => {
     const from = balancer();
     from.update(named('a', 'b'), 0);
     for (let i = 0; i < 50; i++) from.started('a');
@@ -134,7 +134,7 @@ describe('reported load', () => {
     load: { utilization, requestsPerSecond: 100, errorsPerSecond: 0 },
   });
 
-  it('moves calls to servers with room, and leaves an average share to those without reports', () => {
+  it('shifts calls to servers with spare capacity; those without reports get an average share', () => {
     const from = balancer();
     from.update(named('busy', 'idle', 'silent'), 0);
     from.ended('busy', 0, report(0.9));
@@ -143,7 +143,7 @@ describe('reported load', () => {
     expect(found).toEqual({ busy: 17, idle: 50, silent: 33 });
   });
 
-  it('does not count without a utilisation, whatever errors it names', () => {
+  it('is ignored without a utilization, even if it has errors', () => {
     const from = balancer();
     from.update(named('busy', 'idle', 'unknown'), 0);
     from.ended('busy', 0, report(0.9));
@@ -189,7 +189,7 @@ describe('any balancer', () => {
     fc.record({ waitMs: fc.integer({ min: 1, max: 60_000 }) }),
   );
 
-  it('picks one of the present instances as long as one is not excepted', () => {
+  it('picks a current instance unless all are excluded', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...policies),

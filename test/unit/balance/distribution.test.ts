@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Balancer, type BalancerOptions, type Policy, type Target } from '../../../src/base/balance/balancer.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 
-// A million calls to 100 instances, compared with what probability says.
+// A million calls to 100 instances, compared with the expected distribution.
 
 const calls = 1_000_000;
 const instances = 100;
@@ -36,7 +36,7 @@ function spread(from: Balancer<Target>, all: readonly Target[], keyOf?: (i: numb
   return [...counts.values()];
 }
 
-/** By how many standard deviations of independent draws the worst count is off. */
+/** The largest deviation of a count, in standard deviations of independent draws. */
 function worstDeviation(counts: readonly number[], shareOf: (i: number) => number): number {
   const deviations = counts.map((count, i) => {
     const share = shareOf(i);
@@ -51,7 +51,7 @@ const mixedShare = (i: number): number =>
   mixedWeight(i) / targets(mixedWeight).reduce((sum, { weight }) => sum + weight, 0);
 
 describe('a million calls', () => {
-  it('go in turn with round-robin, whatever the weights are', () => {
+  it('are spread equally by round-robin, regardless of weights', () => {
     const all = targets(mixedWeight);
     const counts = spread(balancer('round-robin', all), all);
     expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1);
@@ -72,7 +72,7 @@ describe('a million calls', () => {
     expect(worst).toBeLessThan(5);
   });
 
-  it('leave no instance with much more than the average under way with least-loaded', () => {
+  it('keep the in-flight count of each instance near the average with least-loaded', () => {
     const mostUnderWay = (policy: Policy): number => {
       const from = balancer(policy, targets());
       const roll = rollOf(7);
@@ -98,7 +98,7 @@ describe('a million calls', () => {
     expect(mostUnderWay('random')).toBeGreaterThan(20);
   });
 
-  it('with equal keys meet the same instance with consistent-hash, and 1 of 100 that leaves moves its own', () => {
+  it('stay on one instance per key with consistent-hash; a removal moves only its own keys', () => {
     const all = targets();
     const keyOf = (i: number): string => `customer-${i % 100_000}`;
     const counts = spread(balancer('consistent-hash', all), all, keyOf);

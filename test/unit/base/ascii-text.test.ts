@@ -11,7 +11,7 @@ it('tells texts with the same hash apart', () => {
   expect(texts.map(read)).toEqual(texts);
 });
 
-it('reads more texts than it remembers, twice', () => {
+it('decodes more strings than its cache holds, twice', () => {
   const texts = Array.from({ length: 20_000 }, (_, n) => `web-${n % 10_000}`);
   expect(texts.map(read)).toEqual(texts);
 });

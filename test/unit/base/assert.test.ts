@@ -39,25 +39,25 @@ describe('assertSafeInteger', () => {
     for (const value of [0, -1, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER]) assertSafeInteger(value, 'index');
   });
 
-  it.each([0.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53])('refuses %d', (value) => {
+  it.each([0.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53])('rejects %d', (value) => {
     expect(() => assertSafeInteger(value, 'index')).toThrow(`index: is ${value}, expected a safe integer`);
   });
 });
 
 describe('must', () => {
-  it('returns the value, also a false one', () => {
+  it('returns the value, even a falsy one', () => {
     expect(must(0, 'count')).toBe(0);
     expect(must('', 'name')).toBe('');
   });
 
-  it('refuses null and undefined', () => {
+  it('rejects null and undefined', () => {
     expect(() => must(null, 'peer')).toThrow(new InvariantError('peer: is null, expected a value'));
     expect(() => must(undefined, 'peer')).toThrow(new InvariantError('peer: is undefined, expected a value'));
   });
 });
 
 describe('unreachable', () => {
-  it('names the value that no type foresaw', () => {
+  it('names the unexpected value', () => {
     expect(() => unreachable('observer' as never)).toThrow(new InvariantError('unreachable case: "observer"'));
     expect(() => unreachable({ type: 'vote', term: 3, entries: [] } as never)).toThrow(
       'unreachable case: type=vote term=3 entries',

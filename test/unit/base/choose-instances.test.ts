@@ -35,7 +35,7 @@ const instances = fc.uniqueArray(
 );
 
 describe('callableSet', () => {
-  it('has what is up, works and is not drained', () => {
+  it('contains the instances that are up, healthy and not drained', () => {
     const up = [instance('unset'), instance('up', { status: 2 })];
     const others = [
       ...[1, 3, 4].map((status) => instance(`status-${status}`, { status })),
@@ -45,7 +45,7 @@ describe('callableSet', () => {
     expect(callableSet([...others, ...up])).toMatchObject({ instances: up, degraded: false });
   });
 
-  it('has what only a failing check keeps out if nothing is callable', () => {
+  it('falls back to instances with failing checks if none is callable', () => {
     const failing = instance('failing', { failure: 2 });
     const others = [
       instance('failing-down', { failure: 2, status: 4 }),
@@ -56,7 +56,7 @@ describe('callableSet', () => {
     expect(callableSet([])).toMatchObject({ instances: [], degraded: false });
   });
 
-  it('is never empty while an instance could work, and never has one that somebody took out', () => {
+  it('is never empty while an instance is offered, and never includes one taken out of service', () => {
     fc.assert(
       fc.property(instances, (all) => {
         const { instances: found, degraded } = callableSet(all);
@@ -72,7 +72,7 @@ describe('callableSet', () => {
 });
 
 describe('chooseInstances', () => {
-  it('returns each instance once, or as many as asked for, of the best ranks', () => {
+  it('returns distinct instances of the best ranks, up to the requested count', () => {
     fc.assert(
       fc.property(instances, fc.integer({ min: 1, max: 40 }), fc.string(), (all, countMax, seed) => {
         const set = callableSet(all);
@@ -112,7 +112,7 @@ describe('chooseInstances', () => {
     );
   });
 
-  it('puts an instance first as often as its weight says', () => {
+  it('puts an instance first in proportion to its weight', () => {
     const weights = [1, 2, 3, 4, 0];
     const all = weights.map((weight, i) => instance(`web-${i}`, { weight }));
     const draws = 20_000;

@@ -10,7 +10,7 @@ class Entry implements DueEntry {
   }
 }
 
-it('entries are due at their times, never early, and again if they stay', () => {
+it('entries fire on time, never early, and repeat if they stay', () => {
   const clock = new ManualClock();
   const seen: { entry: Entry; atMs: number; dueMs: number }[] = [];
   const wheel = new DueWheel<Entry>(clock, (entry) => {
@@ -28,7 +28,7 @@ it('entries are due at their times, never early, and again if they stay', () => 
   expect(wheel.size).toBe(1);
 });
 
-it('an entry that is brought forward is due early, one that moved on late, and a removed one never', () => {
+it('entries can be brought forward, postponed and removed', () => {
   const clock = new ManualClock();
   const due: [Entry, number][] = [];
   const wheel = new DueWheel<Entry>(clock, (entry) => {

@@ -10,7 +10,7 @@ import {
 } from '../../../src/base/feature-levels.ts';
 
 describe('the feature levels of this build', () => {
-  it('reach as far as what it may write, and not further', () => {
+  it('end at the level of the newest feature', () => {
     expect(supportedLevels.max).toBe(Math.max(firstLevel, ...Object.values(featureLevels)));
     expect(supportedLevels.min).toBeLessThanOrEqual(supportedLevels.max);
   });
@@ -46,11 +46,11 @@ describe('a cluster of several builds', () => {
       ],
       undefined,
     ],
-  ])('%j writes at most %s', (ranges, level) => {
+  ])('with the ranges %j has the common level %s', (ranges, level) => {
     expect(commonLevel(ranges)).toBe(level);
   });
 
-  it('says what to start in place of a build that is too old, or too new', () => {
+  it('says which version to start if a build is too old or too new', () => {
     const range = { min: 2, max: 3 };
     expect([levelProblem(2, range), levelProblem(3, range)]).toEqual([undefined, undefined]);
     expect(levelProblem(4, range)).toBe(

@@ -28,7 +28,7 @@ describe('the text of a file', () => {
     ['half a character of UTF-16', utf16.subarray(0, 5), /^f:1: starts like UTF-16LE but is not valid UTF-16LE; save/],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /^f:1: is in UTF-32; save/],
     ['a program', Buffer.from('\n\x7fELF\0\0'), /^f:2: is not text, or/],
-  ])('is refused in %s, with the line', (_, bytes, problem) => {
+  ])('is rejected in %s, with the line', (_, bytes, problem) => {
     expect(() => textOf(bytes, 'f')).toThrow(problem);
   });
 });

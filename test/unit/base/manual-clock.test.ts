@@ -26,7 +26,7 @@ describe('ManualClock', () => {
     expect([clock.monotonicMs(), clock.wallMs()]).toEqual([11, 1_001]);
   });
 
-  it('fires timers at their time, equal ones in the order of setting', () => {
+  it('fires timers on time, and simultaneous ones in creation order', () => {
     const { clock, fired, note } = recorded();
     clock.setTimer(20, note('c'));
     clock.setTimer(10, note('a'));
@@ -38,7 +38,7 @@ describe('ManualClock', () => {
     expect(clock.pendingCount).toBe(0);
   });
 
-  it('fires what is set meanwhile, within the same advance', () => {
+  it('fires timers that are set during the same advance', () => {
     const { clock, fired, note } = recorded();
     const again = (): void => {
       note('tick')();
@@ -50,7 +50,7 @@ describe('ManualClock', () => {
     expect(clock.nextTimerMs()).toBe(5);
   });
 
-  it('takes zero for one millisecond, as the real clock does', () => {
+  it('treats 0 as 1 ms, like the real clock', () => {
     const { clock, fired, note } = recorded();
     clock.setTimer(0, note('a'));
     clock.advance(0.9);
@@ -59,7 +59,7 @@ describe('ManualClock', () => {
     expect(fired).toEqual(['a@1']);
   });
 
-  it('does not fire what was cancelled, also in the same instant', () => {
+  it('does not fire a cancelled timer, even if it is due at the same instant', () => {
     const { clock, fired, note } = recorded();
     const late = clock.setTimer(10, note('late'));
     const turn = clock.nextTurn(note('turn'));
@@ -72,7 +72,7 @@ describe('ManualClock', () => {
     late.cancel();
   });
 
-  it('runs callbacks of nextTurn after the timers of their instant, and theirs a turn later', () => {
+  it('runs nextTurn callbacks after due timers, and nested ones a turn later', () => {
     const { clock, fired, note } = recorded();
     clock.setTimer(10, () => {
       note('timer')();
@@ -107,7 +107,7 @@ describe('ManualClock', () => {
     );
   });
 
-  it('refuses times that are none, and callbacks that advance it', () => {
+  it('rejects invalid times, and advancing from a callback', () => {
     const clock = new ManualClock();
     expect(() => clock.advance(-1)).toThrow(/advanced by -1/);
     for (const ms of [-1, Number.NaN, timerMsMax + 1]) expect(() => clock.setTimer(ms, () => {})).toThrow(/timer of/);

@@ -5,13 +5,13 @@ import { printable, printableJson } from '../../../src/base/text/printable.ts';
 const steering = '\u001b\u007f\u0085\u009b\u061c\u200b\u200f\u202e\u2028\u2029\u2066\ufeff\u{e0041}';
 const harmless = 'Zoë 東京 😀 می\u200cخواهم 👩\u200d💻 \\u009b "quoted"';
 
-describe('text of others', () => {
-  it('has a visible character for each one that steers a terminal', () => {
+describe('untrusted text', () => {
+  it('has its control characters replaced by visible ones', () => {
     expect(printable(`a${steering}\nb`)).toBe(`a${'\ufffd'.repeat(Array.from(steering).length + 1)}b`);
     expect(printable(harmless)).toBe(harmless);
   });
 
-  it('is escaped in JSON, which means the same', () => {
+  it('is escaped in JSON without changing its value', () => {
     const value = { [steering]: [steering, harmless] };
     const json = printableJson(JSON.stringify(value));
     expect(JSON.parse(json)).toEqual(value);

@@ -10,7 +10,7 @@ describe.each([
   ['SeededRandom', () => new SeededRandom(7)],
   ['SystemRandom', () => new SystemRandom()],
 ])('%s', (_name, create) => {
-  it('draws integers of [0, limit)', () => {
+  it('draws integers in [0, limit)', () => {
     const random = create();
     fc.assert(
       fc.property(limits, (limit) => {
@@ -41,18 +41,18 @@ describe.each([
     expect(drawn.some((value) => value % 2 === 1)).toBe(true);
   });
 
-  it('fills arrays of any length, each its own', () => {
+  it('returns a fresh array of any length', () => {
     const random = create();
     for (const length of [0, 1, 3, 4, 5, 16, 1_000]) expect(random.bytes('id', length)).toHaveLength(length);
     expect(random.bytes('id', 16)).not.toEqual(random.bytes('id', 16));
     expect(new Set(random.bytes('id', 10_000)).size).toBe(256);
   });
 
-  it.each([0, -1, 1.5, Number.NaN, 2 ** 53])('refuses the limit %d', (limit) => {
+  it.each([0, -1, 1.5, Number.NaN, 2 ** 53])('rejects the limit %d', (limit) => {
     expect(() => create().below('draw', limit)).toThrow(/limit of a random draw/);
   });
 
-  it('refuses a length that is none', () => {
+  it('rejects an invalid length', () => {
     expect(() => create().bytes('id', -1)).toThrow(/length of random bytes/);
   });
 });
@@ -66,7 +66,7 @@ describe('SeededRandom', () => {
     expect(draws(new SeededRandom(42), 'election', 50)).toEqual(draws(new SeededRandom(42), 'election', 50));
   });
 
-  it('gives other draws for other seeds and names', () => {
+  it('gives different draws for different seeds and names', () => {
     const seeds = [0, 1, 2, 2 ** 32, 2 ** 32 + 1, Number.MAX_SAFE_INTEGER];
     const sequences = seeds.flatMap((seed) =>
       ['a', 'b', 'ab', 'ba'].map((name) => draws(new SeededRandom(seed), name, 4).join()),
@@ -96,11 +96,11 @@ describe('SeededRandom', () => {
     expect(Buffer.from(new SeededRandom(1).bytes('id', 8)).toString('hex')).toMatchInlineSnapshot(`"46db06ecfee4d610"`);
   });
 
-  it.each([-1, 0.5, 2 ** 53])('refuses the seed %d', (seed) => {
+  it.each([-1, 0.5, 2 ** 53])('rejects the seed %d', (seed) => {
     expect(() => new SeededRandom(seed)).toThrow(/seed is/);
   });
 
-  it('refuses more names than any code has', () => {
+  it('rejects more than 10,000 names', () => {
     const random = new SeededRandom(1);
     for (let i = 0; i < 10_000; i++) random.below(`name-${i}`, 2);
     expect(() => random.below('one-more', 2)).toThrow(/more than 10000 names/);
@@ -113,7 +113,7 @@ describe('uniformBelow', () => {
     return () => must(values.shift(), 'next word');
   }
 
-  it('throws away the incomplete multiple of the limit', () => {
+  it('discards draws that would cause modulo bias', () => {
     // 2^32 = 3 * 1,431,655,765 + 1: the last word would make 0 more likely.
     expect(uniformBelow(3, words(2 ** 32 - 1, 5))).toBe(2);
     expect(uniformBelow(3, words(2 ** 32 - 2))).toBe(2);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { withoutEchoes } from '../../../src/base/system-signals.ts';
 
-it('leaves out the echo of a stop, and nothing else', () => {
+it('drops only immediate duplicates of stop signals', () => {
   let nowMs = 5;
   const heard: string[] = [];
   const hear = withoutEchoes((signal: string) => heard.push(signal), { monotonicMs: () => nowMs });

@@ -19,7 +19,7 @@ const safe = fc.oneof(
 );
 
 describe('WireWriter', () => {
-  it('writes varints of every length and the reader gives them back', () => {
+  it('round-trips varints of every length', () => {
     fc.assert(
       fc.property(safe, (value) => {
         const bytes = new WireWriter().varint(value).finish();
@@ -33,7 +33,7 @@ describe('WireWriter', () => {
     }
   });
 
-  it('writes any number of 64 bits, and the reader gives it back', () => {
+  it('round-trips any 64-bit number', () => {
     fc.assert(
       fc.property(fc.oneof(fc.bigInt(0n, 2n ** 64n - 1n), safe.map(BigInt)), (wide) => {
         const value = wide > BigInt(Number.MAX_SAFE_INTEGER) ? wide : Number(wide);
@@ -49,7 +49,7 @@ describe('WireWriter', () => {
     expect(() => tooLarge.uint64()).toThrow(WireError);
   });
 
-  it('refuses numbers that are no safe non-negative integers', () => {
+  it('rejects numbers that are not safe non-negative integers', () => {
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53, Number.POSITIVE_INFINITY]) {
       expect(() => new WireWriter().varint(value)).toThrow(InvariantError);
     }
@@ -118,7 +118,7 @@ describe('WireWriter', () => {
     expect(() => writer.beginMessage(1).peek()).toThrow(InvariantError);
   });
 
-  it('refuses to finish inside a sub-message, to end one too many, and to pass its bound', () => {
+  it('rejects unbalanced sub-messages, and messages above its size limit', () => {
     expect(() => new WireWriter().beginMessage(1).finish()).toThrow(InvariantError);
     expect(() => new WireWriter().endMessage()).toThrow(InvariantError);
     expect(new WireWriter(1_000).raw(new Uint8Array(1_000)).length).toBe(1_000);
@@ -138,7 +138,7 @@ describe('WireWriter', () => {
     expect(messages.map(String)).toEqual(['first', 'other']);
   });
 
-  it('keeps text exact and refuses lone surrogates', () => {
+  it('keeps text exact and rejects lone surrogates', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(new WireReader(new WireWriter().sizedString(text).finish()).sizedString()).toBe(text);
@@ -160,7 +160,7 @@ describe('WireReader', () => {
     throw new Error('nothing was thrown');
   };
 
-  it('reads fields by tag and passes over unknown ones', () => {
+  it('reads fields by tag and skips unknown ones', () => {
     const bytes = new WireWriter()
       .uint(1, 300)
       .bool(2, true)
@@ -193,7 +193,7 @@ describe('WireReader', () => {
     expect(reader.left).toBe(0);
   });
 
-  it('refuses over-long varints and numbers above 2^53-1, naming the offset', () => {
+  it('rejects over-long varints and numbers above 2^53-1, naming the offset', () => {
     expect(error(() => new WireReader(bytesOf(1, 0x80, 0), 1).varint()).offset).toBe(1);
     expect(error(() => new WireReader(bytesOf(0x81, 0x80, 0)).varint()).message).toContain('over-long');
     const tooLarge = bytesOf(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10);
@@ -206,7 +206,7 @@ describe('WireReader', () => {
     expect(new WireReader(largest).varint()).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  it('refuses groups, field 0, wrong wire types, odd booleans and bad text', () => {
+  it('rejects groups, field 0, wrong wire types, odd booleans and bad text', () => {
     for (const wireType of [3, 4, 6, 7]) {
       expect(error(() => new WireReader(bytesOf(8 + wireType, 0)).next()).message).toContain(`wire type ${wireType}`);
     }
@@ -236,7 +236,7 @@ describe('WireReader', () => {
     expect(error(() => inner.byte()).message).toContain('too early');
   });
 
-  it('answers every truncation and every random input with a value or a WireError', () => {
+  it('returns a value or throws WireError for any truncated or random input', () => {
     const walk = (bytes: Uint8Array): void => {
       const reader = new WireReader(bytes);
       while (reader.next()) {

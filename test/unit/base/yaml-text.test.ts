@@ -15,7 +15,7 @@ function problemsIn(text: string): string[] {
 }
 
 describe('YAML', () => {
-  it('has the merged keys of a group, its own first, then what was merged first', () => {
+  it('merges maps, preferring own keys and then earlier merges', () => {
     const text = 'a: &a { x: 1, y: 1 }\nb: &b { y: 2, z: 2 }\nc: { z: 3, <<: [*a, *b] }\nd:\n  <<: *a\n  w: 4\n';
     expect(valuesIn(text)).toMatchObject([{ c: { x: 1, y: 1, z: 3 }, d: { x: 1, y: 1, w: 4 } }]);
   });
@@ -27,7 +27,7 @@ describe('YAML', () => {
     expect(valuesIn('<<: text')).toEqual([{ '<<': 'text' }]);
   });
 
-  it('repeats one alias as often as it is named', () => {
+  it('expands an alias that is used many times', () => {
     const [value] = valuesIn(`- &a { x: [1] }\n${'- *a\n'.repeat(5_000)}`);
     expect(value).toHaveLength(5_001);
   });
@@ -38,7 +38,7 @@ describe('YAML', () => {
       'merge keys that multiply',
       (i: number) => `a${i}: &a${i} { k${i}: 1, <<: [*a${i - 1}, *a${i - 1}, *a${i - 1}] }\n`,
     ],
-  ])('refuses %s at once', (_, line) => {
+  ])('rejects %s at once', (_, line) => {
     const text = `a0: &a0 { x: 1 }\n${Array.from({ length: 60 }, (__, i) => line(i + 1)).join('')}`;
     expect(problemsIn(text)[0]).toMatch(
       /^f:\d+: \*a\d+: aliases repeat more than 64 MiB of text; write a smaller file$/,
@@ -62,11 +62,11 @@ describe('YAML', () => {
     ['a: "\\ud800"\n', /^f:1: has a lone surrogate/],
     ['```yaml\na: 1\n```\n', /^f:1: is a Markdown code fence; remove it$/],
     ['[', /^f:1: is not valid YAML: /],
-  ])('refuses %j by its cause', (text, problem) => {
+  ])('rejects %j and names the cause', (text, problem) => {
     expect(problemsIn(text)[0]).toMatch(problem);
   });
 
-  it('refuses what is nested too deeply', () => {
+  it('rejects excessive nesting', () => {
     expect(problemsIn('['.repeat(100_000))[0]).toMatch(/^f:1: is nested too deeply; write fewer levels$/);
   });
 

@@ -40,7 +40,7 @@ const drained = (): boolean[] => ['one', 'two'].map((id) => cluster.condition(id
 const until = (isDrained: boolean): Promise<true> =>
   cluster.until(`drained: ${isDrained}`, () => drained().every((one) => one === isDrained) || undefined, 12_000);
 
-it('instances that a member has left unmarked are marked, and unmarked with the end of the drain', async () => {
+it('marks the instances that a member left unmarked, and unmarks them when the drain ends', async () => {
   await put(0);
   await until(true);
   await change({ kind: 'remove', ...service, selector });
@@ -48,7 +48,7 @@ it('instances that a member has left unmarked are marked, and unmarked with the 
   await until(false);
 });
 
-it('the next leader finishes what the last one has begun', async () => {
+it('a new leader completes the marking that the old one began', async () => {
   await put(0);
   await until(true);
   await change({ kind: 'remove', ...service, selector });
@@ -61,7 +61,7 @@ it('the next leader finishes what the last one has begun', async () => {
   await cluster.leader();
 });
 
-it('a drain ends by itself after its time, never before', async () => {
+it('a drain expires after its TTL, never before', async () => {
   const startMs = cluster.clock.monotonicMs();
   await put(8_000);
   await until(true);
@@ -84,7 +84,7 @@ it('a drain that is the first write of a new leader lasts as long as any other',
   await cluster.start(former);
 });
 
-it.each([3_000, 20_000])('a drain of %d ms whose commit took long is still in force for its time', async (ttlMs) => {
+it.each([3_000, 20_000])('a drain of %d ms lasts its full TTL after a slow commit', async (ttlMs) => {
   const leader = await cluster.leader();
   const followers = cluster.members.filter(({ id }) => id !== leader);
   const releases = await Promise.all(followers.map(({ id }) => cluster.holdLog(id)));

@@ -20,7 +20,7 @@ async function start(options: Omit<MemoryClusterOptions, 'duties'> = {}, idle: r
 }
 
 describe('checks', () => {
-  it('are made by one member for each instance, once an interval and spread over it', async () => {
+  it('run on one member per instance, once per interval, spread over the interval', async () => {
     await start();
     await cluster.addMany(60, { ...tcp, intervalMs: 2_000 });
     await cluster.run(6_000);
@@ -47,7 +47,7 @@ describe('checks', () => {
     expect(cluster.replica('a').status().lastIndex).toBe(lastIndex);
   });
 
-  it('are not made in a cluster that older members belong to, and ask nobody without checked instances', async () => {
+  it('do not run with older members, and send no requests without checked instances', async () => {
     await start({ levels: { min: 1, max: 5 } });
     const asked = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask'));
     await cluster.add('web', 8_000, tcp);
@@ -61,7 +61,7 @@ describe('checks', () => {
     expect(asked.every(({ mock }) => mock.calls.length === 0)).toBe(true);
   });
 
-  it('go on without a leader, as planned before', async () => {
+  it('continue with the last assignment while there is no leader', async () => {
     await start();
     await cluster.addMany(6, tcp);
     await cluster.run(3_000);
@@ -75,7 +75,7 @@ describe('checks', () => {
     await cluster.leader();
   });
 
-  it('clear a failure that nobody looks after any more', async () => {
+  it('clear the failure of a check that no longer exists', async () => {
     await start();
     await cluster.add('moved', 8_000, tcp);
     await cluster.add('plain', 8_001, tcp);
@@ -89,7 +89,7 @@ describe('checks', () => {
     expect(cluster.condition('plain')).toBeUndefined();
   });
 
-  it('of one member decide if the others do not check', async () => {
+  it('need only one member if the others have checks disabled', async () => {
     await start({}, ['a', 'c']);
     await cluster.add('web', 8_000, tcp);
     cluster.answer = () => refused;
@@ -97,7 +97,7 @@ describe('checks', () => {
     expect(new Set(cluster.probes.map(({ member }) => member))).toEqual(new Set(['b']));
   });
 
-  it('that end long after their time say nothing: the member stood still', async () => {
+  it('are inconclusive if they finish late because the member stalled', async () => {
     await start({ ids: ['a'] });
     await cluster.add('web', 8_000, tcp);
     cluster.answer = () => undefined;
@@ -111,7 +111,7 @@ describe('checks', () => {
     expect(cluster.condition('web')).toBeUndefined();
   });
 
-  it('of thousands of instances that fail at once are judged in few commands', async () => {
+  it('batch mass failures into a few commands', async () => {
     await start({ ids: ['a', 'b'] });
     const count = 1_100;
     await cluster.addMany(count, { ...tcp, rise: 1 });

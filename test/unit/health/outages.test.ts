@@ -1,4 +1,4 @@
-// Produces the outages that docs/health-checks.md lists, and compares who is called.
+// Reproduces the outages in docs/health-checks.md, and verifies which instances get calls.
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
@@ -17,11 +17,11 @@ const kinds = {
 type Kind = keyof typeof kinds;
 const services = Object.keys(kinds) as Kind[];
 
-/** What an instance does. `gone`: with its machine. */
+/** An instance's behaviour. `gone`: its host is down too. */
 type Condition = 'works' | 'fails' | 'hangs' | 'gone';
 
 const cluster = new CheckedCluster();
-/** One of two instances of each service has odd ports: that is the one that suffers. */
+/** The outage affects the instance with odd ports, one of two per service. */
 let suffering: Condition = 'works';
 let other: Condition = 'works';
 /** Members that reach no instance. */
@@ -58,7 +58,7 @@ function called(service: Kind): string[] {
   return set.instances.map(({ id }) => id);
 }
 
-/** What the page says of an outage: for each kind of check whether the instance that suffers is called. */
+/** The documented result of an outage: for each kind of check, whether the affected instance gets calls. */
 function promised(outage: string): Record<Kind, boolean> {
   const row = readText('docs/health-checks.md')
     .split('\n')
@@ -71,7 +71,7 @@ function promised(outage: string): Record<Kind, boolean> {
   return { tcp: isCalled(tcp), host: isCalled(tcp), http: isCalled(asked), grpc: isCalled(asked), ttl: isCalled(ttl) };
 }
 
-/** Lets the outage last for long enough to be found, and compares. */
+/** Runs until the outage is detected, and compares the result with the docs. */
 async function expectPromised(outage: string): Promise<void> {
   await cluster.run(9_000);
   const promise = promised(outage);
@@ -99,14 +99,14 @@ afterAll(() => cluster.stop());
 it.each([
   ['fails', 'The application fails, and its port is still open.'],
   ['hangs', 'The instance hangs:'],
-] as const)('an instance that %s is called as the page says, and again once it works', async (condition, outage) => {
+] as const)('an instance that %s is treated as documented, and recovers', async (condition, outage) => {
   suffering = condition;
   await expectPromised(outage);
   suffering = 'works';
   await cluster.until('everything is called', () => services.every((one) => called(one).length === 2) || undefined);
 });
 
-it('a member that reaches no instance changes nothing, whichever it is', async () => {
+it('no single member that cannot reach the instances changes their status', async () => {
   for (const { id } of cluster.members) {
     cutOff.add(id);
     await expectPromised('One member cannot reach the instances, but others can.');

@@ -20,7 +20,7 @@ function idsOf(cluster: CheckedCluster): readonly string[] {
   return views.map((view) => rollcall.v1.InstanceView.decode(view).spec?.id ?? '');
 }
 
-it('lets an instance that starts be called once its check passes', async () => {
+it('makes a starting instance callable once its check passes', async () => {
   const cluster = await started();
   let isReady = false;
   cluster.answer = () => (isReady ? { failure: 0 } : failing);
@@ -42,7 +42,7 @@ it('lets an instance that starts be called once its check passes', async () => {
   expect([...statuses(), cluster.failure('waits')]).toEqual([up, starting, failing.failure]);
 });
 
-it('removes an instance that has failed, or said so itself, for as long as it allows', async () => {
+it('removes an instance that has been failing or DOWN for its removeAfterMs', async () => {
   const cluster = await started();
   const broken = new Set([1, 2]);
   cluster.answer = (_, { port }) => (broken.has(port) ? failing : { failure: 0 });

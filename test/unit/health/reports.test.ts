@@ -30,7 +30,7 @@ const refusal = (call: Promise<unknown>): Promise<unknown> =>
     (error: { reason: string; message: string }) => `${error.reason}: ${error.message}`,
   );
 
-it('a service fails after its interval of silence, never before, and works again with its next report', async () => {
+it('a service fails when its TTL expires, never before, and recovers with its next report', async () => {
   await cluster.add('silent', 1, ttl);
   await cluster.run(1_500);
   expect(await report('silent')).toEqual({ ttlMs: intervalMs });
@@ -42,7 +42,7 @@ it('a service fails after its interval of silence, never before, and works again
   expect(cluster.condition('silent', await cluster.leader())).toBeUndefined();
 });
 
-it('a failure that a service reports counts when the call returns, through whichever member', async () => {
+it('a reported failure is recorded before the call returns, on any member', async () => {
   await cluster.add('honest', 2, ttl);
   for (const { id: member } of cluster.members) {
     await report('honest', { failing: true }, member);
@@ -53,7 +53,7 @@ it('a failure that a service reports counts when the call returns, through which
   }
 });
 
-it('of reports that come at the same time, the last one counts', async () => {
+it('the last of concurrent reports wins', async () => {
   await cluster.add('fickle', 3, ttl);
   await Promise.all([true, false, true, false, true].map((failing) => report('fickle', { failing })));
   expect(cluster.condition('fickle', await cluster.leader())?.failure).toBe(CheckFailure.CHECK_FAILURE_REPORTED);
@@ -61,7 +61,7 @@ it('of reports that come at the same time, the last one counts', async () => {
   expect(cluster.condition('fickle', await cluster.leader())).toBeUndefined();
 });
 
-it('reports that the leader does not take are refused with the reason', async () => {
+it('invalid reports are rejected with the reason', async () => {
   await cluster.add('checked', 4, { kind: CheckKind.CHECK_KIND_TCP });
   await cluster.add('unchecked', 5, undefined);
   expect(await refusal(report('absent'))).toBe('UNKNOWN_INSTANCE: default/web/absent is not registered');
@@ -71,7 +71,7 @@ it('reports that the leader does not take are refused with the reason', async ()
   expect(await refusal(report('replaced', { incarnation: 1 }))).toMatch(/^SUPERSEDED: .* is now incarnation \d+$/);
 });
 
-it('a new leader, and one that stood still, gives each service its whole interval again', async () => {
+it('a new or stalled leader restarts the TTL of each service', async () => {
   await cluster.add('patient', 7, ttl);
   await cluster.run(1_000);
   const former = await cluster.leader();

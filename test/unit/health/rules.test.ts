@@ -1,4 +1,4 @@
-// The rules by which members decide, each alone.
+// The decision rules of health checking, each tested in isolation.
 import { describe, expect, it } from 'vitest';
 import { idHashOf } from '../../../src/base/instances/choose-instances.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -11,10 +11,10 @@ import { viewOf } from '../../kit/support/health/views.ts';
 
 const { v1 } = rollcall;
 
-describe('the order of members for an instance', () => {
+describe('the assignment of checks to members', () => {
   const hashes = Array.from({ length: 3_000 }, (_, i) => idHashOf(`default/web/web-${i}`));
 
-  it('gives each member an equal part, as the first and as the second', () => {
+  it('gives each member an equal share as primary and as secondary', () => {
     const order = new CheckOrder(['c', 'a', 'b']);
     const pairs = hashes.map((hash) => order.firstTwo(hash).join(''));
     for (const pair of ['ab', 'ac', 'ba', 'bc', 'ca', 'cb']) {
@@ -23,7 +23,7 @@ describe('the order of members for an instance', () => {
     }
   });
 
-  it('does not depend on the order in which members are known, and moves no instance without need', () => {
+  it('ignores the order of members, and moves as few instances as possible', () => {
     const three = new CheckOrder(['a', 'b', 'c']);
     const other = new CheckOrder(['b', 'c', 'a']);
     expect(hashes.map((hash) => other.firstTwo(hash))).toEqual(hashes.map((hash) => three.firstTwo(hash)));
@@ -32,13 +32,13 @@ describe('the order of members for an instance', () => {
     expect(later?.map(([first]) => first)).toEqual(before?.map(([first, second]) => (first === 'c' ? second : first)));
   });
 
-  it('has no second member for one alone, and none for nobody', () => {
+  it('has no secondary with one member, and no primary with none', () => {
     expect(new CheckOrder(['a']).firstTwo(7)).toEqual(['a', undefined]);
     expect(new CheckOrder([]).firstTwo(7)).toEqual([undefined, undefined]);
   });
 });
 
-describe('the opinion of one member', () => {
+describe('the local status on one member', () => {
   const after = (before: Opinion | undefined, failures: readonly number[]): readonly number[] => {
     let opinion = before;
     return failures.map((failure) => (opinion = opinionAfter(opinion, failure, { rise: 3, fall: 2 })).failure);
@@ -55,36 +55,36 @@ describe('the opinion of one member', () => {
   });
 });
 
-describe('what the leader concludes', () => {
+describe('the aggregate status', () => {
   const of = (recorded: number, first: number | undefined, second: number | undefined, members = 3) =>
     conclude(recorded, { first, second, members });
 
-  it('an instance fails if two members say so, or the only one', () => {
+  it('an instance fails if two members agree, or if the only member reports it', () => {
     expect(of(0, 1, 2)).toEqual({ verdict: 1 });
     expect(of(0, 1, undefined, 1)).toEqual({ verdict: 1 });
   });
 
-  it('if one of several says so, the other one is asked', () => {
+  it('a failure on one member makes the other one check', () => {
     expect(of(0, 1, undefined)).toEqual({ asked: 'second' });
     expect(of(0, undefined, 2, 2)).toEqual({ asked: 'first' });
   });
 
-  it('a failing instance works again if one member says so, or if none checks', () => {
+  it('a failing instance recovers if one member finds it healthy, or if none checks', () => {
     expect(of(1, undefined, 0)).toEqual({ verdict: 0 });
     expect(of(1, 0, undefined)).toEqual({ verdict: 0 });
     expect(of(1, undefined, undefined, 0)).toEqual({ verdict: 0 });
   });
 
-  it('nothing changes if nobody differs from the state', () => {
+  it('nothing changes if all members agree with the state', () => {
     expect(of(0, undefined, undefined)).toEqual({});
     expect(of(1, undefined, undefined)).toEqual({});
   });
 });
 
-describe('what one member says to another', () => {
+describe('the delta buffer', () => {
   const sayings = (): Sayings<number> => new Sayings<number>((a, b) => a === b);
 
-  it('goes until it is heard, and then no more', () => {
+  it('resends changes until they are acknowledged', () => {
     const said = sayings();
     for (const key of ['a', 'b', 'c']) said.say(key, 1);
     expect(said.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
@@ -101,7 +101,7 @@ describe('what one member says to another', () => {
     expect(said.next(9)).toEqual([]);
   });
 
-  it('is taken back, and is said as a whole to one that has forgotten it', () => {
+  it('sends deletions, and resends everything after the peer loses its state', () => {
     const said = sayings();
     for (const key of ['a', 'b']) said.say(key, 1);
     said.next(9);
@@ -145,7 +145,7 @@ describe('the check of an instance', () => {
     expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1_500 })?.timeoutMs).toBe(1_500);
   });
 
-  it('is that of the named endpoint', () => {
+  it('targets the named endpoint', () => {
     expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'admin' })).toMatchObject({ port: 81 });
     expect(targetOf({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'admin', port: 7 })).toMatchObject({
       address: '10.0.0.2',
@@ -153,7 +153,7 @@ describe('the check of an instance', () => {
     });
   });
 
-  it('asks any port whether the machine answers if there is none', () => {
+  it('uses a default port for a host check if the instance has none', () => {
     const portless = v1.InstanceSpec.encode({
       service: 'web',
       id: 'a',
@@ -163,7 +163,7 @@ describe('the check of an instance', () => {
     expect(checkOf(viewOf(portless))?.probes?.targets).toMatchObject([{ kind: 'host', address: '10.0.0.1', port: 9 }]);
   });
 
-  it('is made of all its checks: the shortest interval, and the most results in a row', () => {
+  it('combines all checks: the shortest interval, and the highest rise and fall', () => {
     const { CHECK_KIND_HOST, CHECK_KIND_HTTP, CHECK_KIND_TCP, CHECK_KIND_TTL } = v1.CheckKind;
     const check = of(
       { kind: CHECK_KIND_TTL, intervalMs: 50_000 },
@@ -180,7 +180,7 @@ describe('the check of an instance', () => {
     ]);
   });
 
-  it('has no text that could change a request, whatever an older member has stored', () => {
+  it('drops text that could inject headers, even if an older member stored it', () => {
     const line = 'a\r\nX: y';
     const headers = [
       { name: line },
@@ -204,14 +204,14 @@ describe('the check of an instance', () => {
     expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP }, ...many)?.probes?.targets.length).toBe(16);
   });
 
-  it('is none if this version does not understand it: older members store any bytes', () => {
+  it('is ignored if it is invalid, since older members store any bytes', () => {
     expect(of({ kind: 99 as rollcall.v1.CheckKind })).toBeUndefined();
     expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP, endpoint: 'other' })).toBeUndefined();
     expect(checkOf(viewOf(Uint8Array.of(0x5a, 3, 0xff, 0xff, 0xff)))).toBeUndefined();
     expect(checkOf(viewOf(new Uint8Array(10)))).toBeUndefined();
   });
 
-  it('has its numbers within their limits, whatever an older member has stored', () => {
+  it('clamps its numbers to their limits, whatever an older member stored', () => {
     const wild = { kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1, timeoutMs: 4_000_000_000, rise: 9_999, fall: 101 };
     expect(of(wild)).toMatchObject({
       probes: { intervalMs: 1_000, targets: [{ timeoutMs: 1_000 }], rise: 100, fall: 100 },

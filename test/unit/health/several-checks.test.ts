@@ -1,4 +1,4 @@
-// Instances with more than one check, and those whose machine is all that is checked.
+// Instances with several checks, and those with only a host check.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { ProbeResult, ProbeTarget } from '../../../src/registry/health/probe.ts';
@@ -14,7 +14,7 @@ const host = { kind: CheckKind.CHECK_KIND_HOST, ...often };
 const ttl = { kind: CheckKind.CHECK_KIND_TTL, intervalMs: 3_000 };
 
 let cluster = new CheckedCluster();
-/** What members find, by the kind of check; undefined: no answer. */
+/** Probe results by kind of check; undefined: no response. */
 let found: { readonly [Kind in ProbeTarget['kind']]?: ProbeResult | undefined } = {};
 
 beforeEach(async () => {
@@ -37,7 +37,7 @@ async function report(failing: boolean): Promise<void> {
 }
 
 describe('an instance with several checks', () => {
-  it('fails for the first reason that its checks give, until all of them pass', async () => {
+  it('reports the first failure until all checks pass', async () => {
     await cluster.add('web', 80, [tcp, http, { ...tcp, port: 81 }]);
     found = { tcp: { failure: 0 }, http: { failure: CHECK_FAILURE_STATUS } };
     await becomes(CHECK_FAILURE_STATUS);
@@ -52,7 +52,7 @@ describe('an instance with several checks', () => {
     expect(new Set(cluster.probes.map(({ port }) => port))).toEqual(new Set([80, 81]));
   });
 
-  it('that also reports itself works only if both say so', async () => {
+  it('is healthy only if both its probes and its TTL check pass', async () => {
     await cluster.add('web', 80, [ttl, http]);
     await becomes(CHECK_FAILURE_SILENT);
     await cluster.run(5_000);
@@ -65,7 +65,7 @@ describe('an instance with several checks', () => {
     expect(failure()).toBe(CHECK_FAILURE_STATUS);
     await report(true);
     found = {};
-    // The members end what they have found, and the report stands.
+    // The probe failure is cleared, but the reported failure remains.
     await becomes(CHECK_FAILURE_REPORTED);
     await cluster.run(5_000);
     expect(failure()).toBe(CHECK_FAILURE_REPORTED);
@@ -76,10 +76,10 @@ describe('an instance with several checks', () => {
   });
 });
 
-describe('a machine', () => {
+describe('a host', () => {
   const gone = { host: undefined };
 
-  it('that has never answered does not fail', async () => {
+  it('that has never responded does not fail', async () => {
     found = gone;
     await cluster.add('web', 80, host);
     await cluster.run(10_000);
@@ -99,7 +99,7 @@ describe('a machine', () => {
     await becomes(CHECK_FAILURE_TIMEOUT);
   });
 
-  it('fails if it does not answer any more, even after a restart of all members, until it does', async () => {
+  it('fails while it is unresponsive, even across a restart of all members', async () => {
     await cluster.add('web', 80, host);
     await cluster.run(5_000);
     found = gone;

@@ -66,11 +66,11 @@ describe('targetProblem', () => {
     ['192.0.0.192', 'address of a cloud metadata service'],
     ['fd00:ec2::254', 'address of a cloud metadata service'],
     ['fd20:ce::254', 'address of a cloud metadata service'],
-  ])('refuses "%s": %s', (address, problem) => {
+  ])('rejects "%s": %s', (address, problem) => {
     expect(targetProblem(address, 80, rules)).toBe(problem);
   });
 
-  it('refuses the ports on which members listen, in each notation', () => {
+  it('rejects the ports on which members listen, in each notation', () => {
     const same = ['10.0.0.1', '::ffff:10.0.0.1', '::ffff:a00:1', '64:ff9b::a00:1', '2002:a00:1::1', 'fd12:0::0:1'];
     for (const address of same) {
       expect(targetProblem(address, 7400, rules)).toBe('port of a member');
@@ -79,7 +79,7 @@ describe('targetProblem', () => {
     expect(targetProblem('10.0.0.2', 7400, rules)).toBeUndefined();
   });
 
-  it('permits loopback addresses, but no port of a member, to members that listen on loopback alone', () => {
+  it('permits loopback, except member ports, if members listen only on loopback', () => {
     const local = { ...rules, allowsLoopback: true, listening: [{ address: '127.0.0.1', port: 7400 }] };
     expect(targetProblem('127.0.0.1', 80, local)).toBeUndefined();
     expect(targetProblem('::1', 80, local)).toBeUndefined();
@@ -87,7 +87,7 @@ describe('targetProblem', () => {
     expect(targetProblem('169.254.169.254', 80, local)).toBe('link-local address');
   });
 
-  it('refuses what is outside the networks', () => {
+  it('rejects addresses outside the allowed networks', () => {
     const outside = 'outside the networks that the members may check';
     const some = networks('10.1.0.0/16', '192.168.7.9', 'fd12:3400::/22');
     const permitted = ['10.1.255.255', '::ffff:10.1.0.0', '192.168.7.9', 'fd12:3400::', 'fd12:37ff:ffff::1'];
@@ -124,7 +124,7 @@ describe('parseNetwork', () => {
     '::ffff:10.0.0.0/104',
     '64:ff9b::/96',
     '2002::/16',
-  ])('refuses "%s"', (text) => {
+  ])('rejects "%s"', (text) => {
     expect(parseNetwork(text)).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
-// Ways to make a member connect to where it must not. The table has what the system's lookup returns for each notation,
-// so that no test asks a name server; what would be dialled is written down instead.
+// SSRF protection. The table holds the system resolver's result for each notation, so no test queries DNS, and
+// connection attempts are recorded instead of made.
 import { isIP, Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -34,7 +34,7 @@ const forbidden: Readonly<Record<string, readonly string[]>> = {
   '::ffff:0:127.0.0.1': [],
   '64:ff9b::7f00:1': [],
   '2002:7f00:1::': [],
-  // The metadata of clouds.
+  // Cloud metadata services.
   'metadata.example': ['169.254.169.254'],
   '169.254.43518': ['169.254.169.254'],
   '2852039166': ['169.254.169.254'],
@@ -70,7 +70,7 @@ const forbidden: Readonly<Record<string, readonly string[]>> = {
 };
 
 describe('a prober', () => {
-  it('refuses each way to write a forbidden target, and dials nothing', async () => {
+  it('rejects every notation of a forbidden target without connecting', async () => {
     const dialled: string[] = [];
     const prober = new Prober({
       listeners: () => [
@@ -92,7 +92,7 @@ describe('a prober', () => {
     const ways = Object.keys(forbidden);
     expect(ways.length).toBeGreaterThan(30);
     const target = probeTarget({ kind: 'http', port: memberPort, timeoutMs: 5_000 });
-    // Only literal addresses do without a lookup.
+    // Only literal addresses need no lookup.
     expect(ways.filter((way) => (forbidden[way]?.length === 0) !== (isIP(way) !== 0))).toEqual([]);
     const results = await Promise.all(ways.map((address) => prober.probe({ ...target, address })));
     expect(ways.filter((_, i) => !('refused' in must(results[i], 'result')))).toEqual([]);

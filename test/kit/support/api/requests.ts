@@ -16,7 +16,7 @@ export function registerBytes(spec: Spec = {}, rest: rollcall.v1.IRegisterReques
   return v1.RegisterRequest.encode({ ...rest, instance: { ...plainSpec, ...spec } }).finish();
 }
 
-/** `FIELD: rest of the message`, or the reason where there is no field; '' where nothing is refused. */
+/** `FIELD: rest of the message`, or the reason where there is no field; '' where nothing is rejected. */
 export function refusalOf(call: () => unknown): string {
   try {
     call();
@@ -28,7 +28,7 @@ export function refusalOf(call: () => unknown): string {
   return '';
 }
 
-/** The field alone; '' where nothing is refused. */
+/** The field alone; '' where nothing is rejected. */
 export function fieldOf(call: () => unknown): string {
   try {
     call();

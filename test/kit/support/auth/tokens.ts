@@ -34,7 +34,7 @@ export async function newKey(kid: string, alg = 'ES256'): Promise<SigningKey> {
   return { kid, alg, jwk, privateKey: (await importJWK(secret, alg)) as CryptoKey };
 }
 
-/** Seconds from now on the clock, as claims have them. */
+/** A claim timestamp that is `seconds` from now. */
 export function inSeconds(clock: Clock, seconds: number): number {
   return Math.floor(clock.wallMs() / 1_000) + seconds;
 }

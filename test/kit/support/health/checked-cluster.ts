@@ -8,12 +8,12 @@ import { MemoryCluster, type MemoryClusterOptions } from '../../doubles/memory-c
 
 const { v1 } = rollcall;
 
-/** What a member finds when it checks a port; undefined: nothing ever comes back. */
+/** The result of a member's probe; undefined: it hangs. */
 export type Answer = (member: string, target: ProbeTarget) => ProbeResult | undefined;
 
 type HealthCheck = rollcall.v1.HealthCheck.$Properties;
 
-/** Members in memory that check instances, and what they find. Each instance has a port of its own. */
+/** An in-memory cluster with scripted probe results. Each instance has its own port. */
 export class CheckedCluster extends MemoryCluster {
   readonly health = new Map<string, MemberHealth>();
   /** Who has checked which port, in order. */
@@ -66,7 +66,7 @@ export class CheckedCluster extends MemoryCluster {
     await this.outcome(this.execute(this.running, body));
   }
 
-  /** Its owner says how an instance of the service `web` is. */
+  /** Sets the status of a `web` instance, as its owner would. */
   async setStatus(id: string, status: rollcall.v1.InstanceStatus): Promise<void> {
     const name = { namespace: 'default', service: 'web', id };
     await this.outcome(this.execute(this.running, { kind: 'set-status', name, incarnation: 0, status }));
@@ -95,12 +95,12 @@ export class CheckedCluster extends MemoryCluster {
     }
   }
 
-  /** Some member that runs. */
+  /** Any running member. */
   get running(): string {
     return this.members.find(({ replica }) => replica?.phase === 'serving')?.id ?? '';
   }
 
-  /** As a member has it; undefined: nothing speaks against a call. */
+  /** The instance's condition on a member; undefined: neither failing nor drained. */
   condition(id: string, member: string = this.running): InstanceCondition | undefined {
     const view = this.replica(member).state.view('default', 'web', id);
     if (view === undefined) throw new Error(`${id} is not registered`);
