@@ -108,7 +108,7 @@ async function openOrRebuild(
     return { ...opened, rebuildFailure: error instanceof Error ? error.message : String(error) };
   }
   await opened.directory?.close();
-  const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. The state was rebuilt from the startup cache`;
+  const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. It was rebuilt from the startup cache`;
   return { ...(await openState(storage, createState, goOn)), rebuilt };
 }
 

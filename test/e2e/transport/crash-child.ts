@@ -1,4 +1,4 @@
-// A program for crash.test.ts: two members in one process, and an owner that breaks an invariant where it is told to.
+// Child process for crash.test.ts: two members whose owner violates an invariant in the callback named by argv.
 import { InvariantError } from '../../../src/base/assert.ts';
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { formOf, identityOf, Member, peerOf } from '../../kit/support/transport/member.ts';

@@ -16,16 +16,13 @@ async function run(where: string): Promise<{ code: number | null; error: string 
 }
 
 describe('a broken invariant in the owner', () => {
-  it.each(effort === 'quick' ? callbacks.slice(0, 1) : callbacks)(
-    'in %s ends the process, whoever called',
-    async (where) => {
-      const { code, error } = await run(where);
-      expect(error).toContain(`broken in ${where}`);
-      expect(code).not.toBe(0);
-    },
-  );
+  it.each(effort === 'quick' ? callbacks.slice(0, 1) : callbacks)('in %s crashes the process', async (where) => {
+    const { code, error } = await run(where);
+    expect(error).toContain(`broken in ${where}`);
+    expect(code).not.toBe(0);
+  });
 
-  it('that does not happen leaves a program that ends by itself', async () => {
+  it('is the only cause of the crash: without one, the program exits cleanly', async () => {
     expect(await run('nowhere')).toEqual({ code: 0, error: '' });
   });
 });

@@ -1,4 +1,4 @@
-// What a probe meets on real sockets: each answer that a kernel, a middlebox or a process can give.
+// Probes on real sockets: each response that a kernel, a middlebox or a process can give.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { grpcTwin } from '../../kit/support/transport/twins.ts';
 const clock = new SystemClock();
 const twin = grpcTwin();
 const withinMs = transportDefaults.probeMsMax;
-/** For what must come by itself, on a machine that is busy. */
+/** A generous timeout for busy machines. */
 const patientMs = 5_000;
 let prober = new PeerProber(clock);
 let ends: (() => void)[] = [];
@@ -27,7 +27,7 @@ afterEach(() => {
   ends = [];
 });
 
-/** A port of 127.0.0.1 that does with a connection what it is told to. */
+/** A port of 127.0.0.1 with the given connection handler. */
 async function listening(
   onSocket: (socket: Socket) => void,
 ): Promise<{ port: number; server: Server; open: Set<Socket> }> {
@@ -78,12 +78,12 @@ describe('a probe', () => {
     ['resets', (socket: Socket) => socket.resetAndDestroy()],
     ['closes after a while', (socket: Socket) => void clock.setTimer(20, () => socket.end())],
     ['resets after a while', (socket: Socket) => void clock.setTimer(20, () => socket.resetAndDestroy())],
-  ])('of a port that takes it and %s is reset', async (_name, what) => {
+  ])('of a port that accepts and then %s is reset', async (_name, what) => {
     const { port } = await listening(what);
     expect(await prober.probe(`127.0.0.1:${port}`, patientMs)).toBe('reset');
   });
 
-  it('of a port that takes it and says nothing is silent, in its time, and closes its socket', async () => {
+  it('of a port that accepts but never responds times out as silent and closes its socket', async () => {
     const { port, open } = await listening((socket) => socket.resume());
     const startMs = clock.monotonicMs();
     const probing = prober.probe(`127.0.0.1:${port}`, withinMs);
@@ -94,13 +94,13 @@ describe('a probe', () => {
     await twin.until('closed', () => open.size === 0);
   });
 
-  it('is open by a single byte, and closes its socket', async () => {
+  it('is open after a single byte, and closes its socket', async () => {
     const { port, open } = await listening((socket) => socket.write('x'));
     expect(await prober.probe(`127.0.0.1:${port}`, patientMs)).toBe('open');
     await twin.until('closed', () => open.size === 0);
   });
 
-  it('says nothing of a member where its name has no address, or what is given is none', async () => {
+  it('is silent for an unresolvable name or an invalid address', async () => {
     // The resolver rejects a label of this length without a query.
     expect(await prober.probe(`${'a'.repeat(64)}.invalid:7`, 300)).toBe('silent');
     for (const odd of ['', 'a', ':1', 'a:', 'a:0', 'a:65536', 'a:1:2', '[::1]', 'a:-1']) {
@@ -137,7 +137,7 @@ describe('a probe of another process', () => {
     const address = `127.0.0.1:${port}`;
     expect(await prober.probe(address, patientMs)).toBe('open');
     started.kill('SIGSTOP');
-    // The signal is carried out when it is: the process may say a last word.
+    // Signals are asynchronous, so the process may respond once more.
     let result = '';
     for (let tries = 0; result !== 'silent' && tries < 20; tries += 1) result = await prober.probe(address, withinMs);
     expect(result).toBe('silent');

@@ -1,4 +1,4 @@
-// Members that prove themselves by certificates. The conformance suite runs over TLS as well.
+// Members that authenticate with certificates. The conformance suite also runs over TLS.
 import { afterEach, expect, it } from 'vitest';
 import { certifies } from '../../../src/base/member-ids.ts';
 import { transportSuite } from '../../kit/support/conformance/transport-suite.ts';
@@ -21,7 +21,7 @@ async function started(twin: TransportTwin, ...names: string[]): Promise<Member[
   return members;
 }
 
-it('a member with the certificate of another is refused, and not spoken to', async () => {
+it('a member using the certificate of another is rejected in both directions', async () => {
   const twin = grpcTwin((name) => tlsOf(name === 'c' ? 'b' : name));
   const [a, c] = await started(twin, 'a', 'c');
   if (a === undefined || c === undefined) throw new Error('no members');
@@ -31,7 +31,7 @@ it('a member with the certificate of another is refused, and not spoken to', asy
   expect([a.isConnected(c), c.isConnected(a)]).toEqual([false, false]);
 });
 
-it('the certificate of a member counts for it after the loss of its directory, and for nobody else', async () => {
+it('a certificate stays valid for a member that rejoins under a new id, but not for other members', async () => {
   const again = 'c.0a0a0a0a';
   const twin = grpcTwin((name) => tlsOf(name === again ? 'c' : name));
   const [a, c] = await started(twin, 'a', again);
@@ -45,7 +45,7 @@ it('the certificate of a member counts for it after the loss of its directory, a
   ]);
 });
 
-it('a member of another authority, or without TLS, is refused', async () => {
+it('a member with a certificate from another CA, or without TLS, is rejected', async () => {
   const strangers = await tlsFor(['c']);
   for (const other of [strangers, undefined]) {
     const plain = grpcTwin();
@@ -62,7 +62,7 @@ it('a member of another authority, or without TLS, is refused', async () => {
   }
 });
 
-it('members with and without TLS speak to each other where plaintext is allowed', async () => {
+it('members with and without TLS connect if plaintext is allowed', async () => {
   const lenient = await tlsFor(['a'], true);
   const twin = grpcTwin(lenient);
   const a = new Member(twin, 'a');

@@ -15,7 +15,7 @@ const never = (): boolean => false;
 const limitBytes = 4_096;
 const freeBytesMin = (flatBytesMin + limitBytes) * 1.5;
 
-/** Has leases, sessions, requests, several blocks, and services whose keys sort otherwise than their names. */
+/** A state with leases, sessions, requests, several blocks, and services whose keys and names sort differently. */
 function filled(): Driver {
   const driver = new Driver({ historyRevisionsMax: 30 });
   driver.apply({ kind: 'grant-lease', ttlMs: 20_000 }, { requestId: 'grant' });
@@ -80,8 +80,8 @@ async function loaded(store: LevelStateStore, { bounds }: Driver) {
   return must(await loadFlat(store, () => new RegistryState(bounds)), 'state of the flat file');
 }
 
-describe('a start from the flat file', () => {
-  it('gives the state of the stop, which goes on alike, and removes the file', () =>
+describe('a start from the startup cache', () => {
+  it('restores the state at shutdown, which behaves identically, and removes the file', () =>
     afterStop({}, async (store, driver, path) => {
       const { state, unchecked } = await loaded(store, driver);
       expect(state.storedBytes).toBe(driver.state.storedBytes);
@@ -112,7 +112,7 @@ describe('a start from the flat file', () => {
       expect(await loadFlat(store, () => new RegistryState())).toBeUndefined();
     }));
 
-  it('finds afterwards that the store had lost a record before the stop', () =>
+  it('detects in verification that the store lost a record before shutdown', () =>
     afterStop({ before: (records) => records.delete('c/a/web/1') }, async (store, driver) => {
       const { unchecked } = await loaded(store, driver);
       await expect(checkFlat(unchecked, clock, never)).rejects.toMatchObject({
@@ -121,7 +121,7 @@ describe('a start from the flat file', () => {
       });
     }));
 
-  it('finds afterwards that a bit had flipped in memory before the stop', () => {
+  it('detects in verification that a bit flipped in memory before shutdown', () => {
     const before = (_: unknown, { state }: Driver): void => {
       must(state.view('a', 'web', '1'), 'view').set(specBytes('x'), 100);
     };
@@ -134,13 +134,13 @@ describe('a start from the flat file', () => {
     });
   });
 
-  it('ends the check if the member stops', () =>
+  it('aborts verification if the member stops', () =>
     afterStop({}, async (store, driver) => {
       const { unchecked } = await loaded(store, driver);
       await expect(checkFlat(unchecked, clock, () => true)).rejects.toMatchObject({ kind: 'refused' });
     }));
 
-  it('reports no damage if the store is closed during the check', () =>
+  it('reports no corruption if the store is closed during verification', () =>
     afterStop({}, async (store, driver) => {
       const check = checkFlat((await loaded(store, driver)).unchecked, clock, never);
       await Promise.all([expect(check).rejects.toMatchObject({ kind: 'refused' }), store.close()]);
@@ -153,5 +153,5 @@ describe('a stop', () => {
     ['the disk has one byte too little', { freeBytes: freeBytesMin - 1 }],
     ['the time is up', { isLate: true }],
     ['the last change is not flushed', { before: (_, driver) => driver.apply(register(nameOf('late'))) }],
-  ])('leaves no flat file if %s', (_, stop) => afterStop(stop, (store) => expect(store.flat).toBeUndefined()));
+  ])('leaves no startup cache if %s', (_, stop) => afterStop(stop, (store) => expect(store.flat).toBeUndefined()));
 });

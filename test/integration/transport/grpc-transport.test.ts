@@ -1,4 +1,4 @@
-// What only the gRPC twin has: sockets, hostile bytes, half-open connections, open handles.
+// Behaviour specific to the gRPC transport: sockets, hostile input, half-open connections, open handles.
 import { createHash } from 'node:crypto';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, createServer, type Socket } from 'node:net';
@@ -39,7 +39,7 @@ async function member(name: string, options: MemberOptions = {}): Promise<Member
   return made.start();
 }
 
-/** A member b, formed, that knows a peer a which only the test speaks for. */
+/** A bootstrapped member b whose peer a is played by the test. */
 async function formed(options: MemberOptions = {}): Promise<Member> {
   const b = await member('b', { boot: 5, ...options });
   b.transport.setIdentity(identityOf(b), [{ memberId: 'a', address: '127.0.0.1:1', directoryId: 'da' }]);
@@ -61,7 +61,7 @@ const asA: PeerIdentity = {
   toMemberId: 'b',
 };
 
-/** A stream of batches as a peer would open it, with whatever bytes. */
+/** A raw batch stream that can carry arbitrary bytes. */
 class RawStream {
   readonly call: ClientDuplexStream<Uint8Array, Uint8Array>;
   status: StatusObject | undefined;
@@ -91,7 +91,7 @@ class RawStream {
 }
 
 describe('a stream of batches', () => {
-  it('that is malformed is refused with INVALID_ARGUMENT by name, and counted', async () => {
+  it('is rejected with INVALID_ARGUMENT and counted if malformed', async () => {
     const b = await formed();
     const first = new RawStream(b.port);
     first.call.write(Buffer.from('ffffffff', 'hex'));
@@ -109,7 +109,7 @@ describe('a stream of batches', () => {
     expect(b.batches.flatMap((batch) => batch.messages)).toHaveLength(1);
   });
 
-  it('above the size of a message ends, and takes nothing else with it', async () => {
+  it('is closed on an oversized message without affecting other streams', async () => {
     const b = await formed();
     const other = new RawStream(b.port);
     other.batch(asA, 1);
@@ -135,7 +135,7 @@ describe('a stream of batches', () => {
     expect(newer.status).toBeUndefined();
   });
 
-  it('has one sender: another boot or directory on it is refused', async () => {
+  it('is rejected if the boot or directory of its sender changes', async () => {
     const b = await formed();
     const stream = new RawStream(b.port);
     stream.batch(asA, 1);
@@ -146,7 +146,7 @@ describe('a stream of batches', () => {
     expect(b.transport.bootOf('a')).toBe(3);
   });
 
-  it('takes a caller with it, whom this member alone speaks to for it, also where this member ends it', async () => {
+  it('from an unlisted caller removes that caller when it ends, even if this member ends it', async () => {
     const b = await formed();
     const asX = { ...asA, memberId: 'x', peerAddress: '127.0.0.1:1' };
     const known = (): string[] => b.transport.status().map(({ memberId }) => memberId);
@@ -159,7 +159,7 @@ describe('a stream of batches', () => {
     expect([stream.status?.details, known()]).toEqual([expect.stringMatching(/^changed-identity: /), ['a']]);
   });
 
-  it('goes on over batches from or for an earlier life, which are dropped and counted', async () => {
+  it('stays open while batches from or for an earlier boot are dropped and counted', async () => {
     const b = await formed();
     const stream = new RawStream(b.port);
     stream.batch({ ...asA, toBoot: 4, toStartId: 70 }, 1);
@@ -182,7 +182,7 @@ describe('a stream of batches', () => {
   it.each([
     ['a later boot', 6, 7],
     ['another start with its boot', 5, 8],
-  ])('tells the owner when this member itself is the old copy: %s was heard', async (_name, toBoot, toStartId) => {
+  ])('reports this member as a stale copy if the peer has seen %s', async (_name, toBoot, toStartId) => {
     const b = await formed();
     const stream = new RawStream(b.port);
     stream.batch({ ...asA, toBoot, toStartId }, 1);
@@ -191,7 +191,7 @@ describe('a stream of batches', () => {
     expect(b.unreachable.map((told) => told.reason)).toContainEqual(expect.stringMatching(/^receiver-old-copy: /));
   });
 
-  it('without a first batch is closed after its time', async () => {
+  it('times out without a first batch', async () => {
     const b = await formed({ limits: { firstBatchMsMax: 60 } });
     const stream = new RawStream(b.port);
     await twin.until('the end', () => stream.status !== undefined);
@@ -217,7 +217,7 @@ describe('the peer port', () => {
     ['pings without end', () => Buffer.concat([preface, settings, ...Array<Buffer>(5_000).fill(ping)])],
     ['settings without end', () => Buffer.concat([preface, ...Array<Buffer>(5_000).fill(settings)])],
   ];
-  it.each(hostile)('is not hurt by %s, and closes such a connection', async (_name, bytes) => {
+  it.each(hostile)('survives %s and closes the connection', async (_name, bytes) => {
     const [a, b] = [await member('a'), await member('b', { limits: { silentMsMax: 200 } })];
     a.join([b]);
     b.join([a]);
@@ -235,7 +235,7 @@ describe('the peer port', () => {
     expect(a.unreachable).toEqual([]);
   });
 
-  it('answers what is no method of it, and takes no request that is not gRPC', async () => {
+  it('rejects unknown methods and non-gRPC requests', async () => {
     const b = await formed();
     const client = new Client(`127.0.0.1:${b.port}`, credentials.createInsecure());
     ends.push(() => client.close());
@@ -258,7 +258,7 @@ describe('the peer port', () => {
     expect(await answered).toBe(415);
   });
 
-  it('takes 128 connections and no more', async () => {
+  it('accepts 128 connections and no more', async () => {
     const b = await formed();
     let open = 0;
     const dial = (): Socket => {
@@ -286,7 +286,7 @@ describe('the peer port', () => {
     expect(open).toBe(128);
   });
 
-  it('rejects where it is taken, and is free again after a stop', async () => {
+  it('fails to listen if the port is in use, and is released at shutdown', async () => {
     const b = await formed();
     const clock = new SystemClock();
     const make = (): GrpcTransport =>
@@ -308,7 +308,7 @@ function relayTo(port: number): Promise<Relay> {
 }
 
 describe('a connection', () => {
-  it('that is half open is found by keepalive, at both ends, and dialed anew', async () => {
+  it('that is half-open is detected by keepalive at both ends and redialed', async () => {
     const limits = { keepaliveMs: 150, keepaliveAnswerMsMax: 150 };
     const [a, b] = [await member('a', { limits }), await member('b', { limits })];
     const relay = await relayTo(b.port);
@@ -326,13 +326,13 @@ describe('a connection', () => {
     expect(b.rounds(a)).toEqual([2]);
   });
 
-  it('to an earlier start of a peer is left as soon as the next one calls', async () => {
+  it('to an earlier boot of a peer is dropped as soon as the new boot connects', async () => {
     const [a, b] = [await member('a'), await member('b', { boot: 3 })];
     const relay = await relayTo(b.port);
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), address: `127.0.0.1:${relay.port}` }]);
     b.join([a]);
     await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
-    // As if its machine had lost power: nothing tells a that the stream leads to nobody.
+    // Simulate a power loss at b: nothing tells a that the stream is dead.
     relay.cut();
     await b.transport.stop(0);
     await twin.pass(50);
@@ -350,7 +350,7 @@ describe('a connection', () => {
     expect(a.ended).toEqual([{ peer: 'b', boot: 3 }]);
   });
 
-  it('to a port that takes it and says nothing is given up in its time, and its socket closed', async () => {
+  it('to a port that accepts but never responds times out and closes its socket', async () => {
     let taken = 0;
     let open = 0;
     const silent = createServer((socket) => {

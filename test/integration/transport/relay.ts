@@ -35,7 +35,7 @@ export class Relay {
     return this;
   }
 
-  /** The open connections stay open, and never pass anything again: no bytes, and not their end. */
+  /** Black-holes the open connections: they stay open, but forward neither data nor a close. */
   cut(): void {
     this.#isCut = true;
     this.#passing.clear();

@@ -1,4 +1,4 @@
-// What becomes of open connections when the authorities of a member are replaced.
+// What happens to open connections when a member's certificate authorities change.
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
@@ -49,7 +49,7 @@ async function portWith(files: ReplacedFiles): Promise<(own?: Issued) => Promise
   };
 }
 
-it('a withdrawn authority ends the connections of clients, and a further one only those it may help', async () => {
+it('removing a CA closes client connections; adding one closes only those that it might authenticate', async () => {
   const files = await filesOf('a');
   const open = await portWith(files);
   const trusted = await open(await issueTo(old, clientUri('web')));
@@ -64,7 +64,7 @@ it('a withdrawn authority ends the connections of clients, and a further one onl
   await next;
 });
 
-it('members connect again when an authority is withdrawn, except one with a certificate of it', async () => {
+it('members reconnect when a CA is removed, except one whose certificate it issued', async () => {
   const files = { a: await filesOf('a'), b: await filesOf('b'), late: await filesOf('late') };
   const twin = grpcTwin((name) => ({ source: files[name as keyof typeof files], allowsPlaintext: false }));
   const [a, b, late] = [new Member(twin, 'a'), new Member(twin, 'b'), new Member(twin, 'late')];

@@ -5,7 +5,7 @@ import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fro
 const heartbeat = { kind: 'heartbeat', commit: 0, round: 0 } as const;
 
 describe('boots', () => {
-  it('drops what comes from an earlier boot of the sender', () => {
+  it('drops messages from an earlier boot of the sender', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, fromBoot: 3, term: 1 });
     core.step({ ...heartbeat, ...fromB, fromBoot: 2, term: 9 });
@@ -14,7 +14,7 @@ describe('boots', () => {
     expect(core.status().peerBoots).toEqual({ b: 3, c: 0 });
   });
 
-  it('takes requests that name its boot or none, and answers one for an earlier boot with a sign of life alone', () => {
+  it('accepts requests for its boot or boot 0, and answers an earlier boot with only the current one', () => {
     const core = coreWith([], {}, { boot: 5 });
     const append = appendFrom(1, emptyBase, entriesOf([1]));
     core.step({ ...append, toBoot: 4, fromBoot: 2 });
@@ -28,7 +28,7 @@ describe('boots', () => {
     expect(core.status().dropped['other-boot']).toBe(1);
   });
 
-  it('drops answers to another boot, also those that name none', () => {
+  it('drops responses addressed to another boot or to boot 0', () => {
     for (const toBoot of [0, 4, 6]) {
       const core = coreWith([], {}, { boot: 5 });
       core.step({ kind: 'heartbeat-reply', ...fromB, toBoot, term: 9, round: 0 });
@@ -37,13 +37,13 @@ describe('boots', () => {
     }
   });
 
-  it('counts an acknowledgement only of the boot that is heard now', () => {
+  it('counts acknowledgements only from the current boot of a peer', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
     core.step(ackFromB(1, 1));
     expect(core.status().peers).toMatchObject([{ id: 'b', match: 1, state: 'replicate' }, {}]);
-    // The next life of b may have lost the entry, whatever the disk promised to the last one.
+    // After a restart b may have lost the entry, even though its disk reported it durable.
     core.step({ kind: 'heartbeat-reply', ...fromB, fromBoot: 2, term: 1, round: 0 });
     expect(core.status().peers).toMatchObject([{ id: 'b', match: 0, state: 'probe' }, {}]);
     core.step(ackFromB(1, 1));
@@ -52,7 +52,7 @@ describe('boots', () => {
     expect(core.status().peers).toMatchObject([{ id: 'b', match: 1 }, {}]);
   });
 
-  it('counts a vote only of the boot that is heard now', () => {
+  it('counts votes only from the current boot of a peer', () => {
     const core = coreWith([], {}, { voters: ['a', 'b', 'c', 'd', 'e'] });
     while (core.role === 'follower') core.tick();
     const vote = { kind: 'vote-reply', ...fromB, term: 1, granted: true } as const;
@@ -61,7 +61,7 @@ describe('boots', () => {
     drain(core);
     expect(core.role).toBe('candidate');
     core.step({ ...vote, preVote: false });
-    // b has started anew, in a term that is not higher.
+    // b has restarted, in a term that is not higher.
     core.step({ kind: 'heartbeat-reply', ...fromB, fromBoot: 2, term: 0, round: 0 });
     core.step({ ...vote, from: 'c', preVote: false });
     expect(core.role).toBe('candidate');
@@ -69,7 +69,7 @@ describe('boots', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('counts an answer to a read round only of the boot that is heard now', () => {
+  it('counts read round responses only from the current boot of a peer', () => {
     const core = coreWith([], {}, { voters: ['a', 'b', 'c', 'd', 'e'] });
     while (core.role === 'follower') core.tick();
     for (const preVote of [true, false]) {
@@ -88,7 +88,7 @@ describe('boots', () => {
     expect(core.ready().confirmedReads).toEqual([{ context, index: 1 }]);
   });
 
-  it('answers no read of an earlier boot', () => {
+  it('drops the pending reads of a restarted peer', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -102,7 +102,7 @@ describe('boots', () => {
     expect(drain(core)).toEqual([]);
   });
 
-  it('addresses the start that the transport has met, so that its first request there counts', () => {
+  it('addresses its first request to the boot that the transport reported', () => {
     const core = coreWith([1]);
     core.step({ ...heartbeat, ...fromB, term: 1 });
     core.reportStart('c', 7);
@@ -115,7 +115,7 @@ describe('boots', () => {
     expect(core.status().peerBoots).toEqual({ b: 1, c: 7 });
   });
 
-  it('asks a voter again that comes while it campaigns, and owes it an answer', () => {
+  it('resends an unanswered vote request when the voter connects', () => {
     const core = coreWith();
     core.suspectLeader();
     while (core.role === 'follower') core.tick();
@@ -130,7 +130,7 @@ describe('boots', () => {
     expect(drain(core)).toMatchObject([{ ...asked, toBoot: 3 }]);
   });
 
-  it('forgets a leader that the transport has met in a new start', () => {
+  it('forgets the leader when the transport reports that it restarted', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     core.reportStart('b', 1);
@@ -139,7 +139,7 @@ describe('boots', () => {
     expect(core.leader).toBe('');
   });
 
-  it('forgets a leader that has started anew, and the reads it was asked for', () => {
+  it('forgets a restarted leader and aborts the reads forwarded to it', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     const context = { member: 'a', boot: 1, counter: 1 };
@@ -165,7 +165,7 @@ describe('boots', () => {
     expect(net.member('c').raft.status().role).toBe('follower');
   });
 
-  it('brings a leader back as a follower after a restart, with what it proposed and wrote', () => {
+  it('restarts a leader as a follower that keeps its persisted proposals', () => {
     const net = new Network();
     net.elect('a');
     net.member('a').writesAtOnce = false;

@@ -24,7 +24,7 @@ const dataSizes = (messages: readonly Message[]): number[][] =>
   );
 
 describe('uncommittedBytesMax', () => {
-  it('takes proposals up to the bound exactly, and again after a commit', () => {
+  it('accepts proposals up to the limit exactly, and again after a commit', () => {
     const core = coreWith([], {}, { uncommittedBytesMax: 10 });
     makeLeader(core);
     expect(core.propose(bytesOf('123456'))).toMatchObject({ accepted: true });
@@ -38,7 +38,7 @@ describe('uncommittedBytesMax', () => {
     expect(core.propose(bytesOf('1'))).toMatchObject({ accepted: true });
   });
 
-  it('takes one larger entry when nothing else is uncommitted, and an empty one always', () => {
+  it('accepts an oversized entry if nothing is uncommitted, and always accepts an empty one', () => {
     const core = coreWith([], {}, { uncommittedBytesMax: 10 });
     makeLeader(core);
     expect(core.propose(new Uint8Array(100))).toMatchObject({ accepted: true });
@@ -46,7 +46,7 @@ describe('uncommittedBytesMax', () => {
     expect(core.propose(new Uint8Array(0))).toMatchObject({ accepted: true });
   });
 
-  it('counts what earlier leaders left uncommitted, and appends the empty entry of the term all the same', () => {
+  it('counts uncommitted entries of earlier terms, but still appends the no-op', () => {
     const core = coreWith([1, 1, 1], {}, { uncommittedBytesMax: 3 });
     makeLeader(core);
     expect(core.status()).toMatchObject({ lastIndex: 4, uncommittedBytes: 3 });
@@ -61,7 +61,7 @@ describe('the window and the size of appends', () => {
     expect(dataSizes(drain(core))).toEqual([[4, 6], [1], [30], [2]]);
   });
 
-  it('has no more than inflightMessagesMax messages on the way', () => {
+  it('keeps at most inflightMessagesMax messages in flight', () => {
     const core = servingLeader({ inflightMessagesMax: 3, appendBytesMax: 1 });
     for (let count = 0; count < 5; count++) core.propose(bytesOf('1'));
     expect(dataSizes(drain(core))).toEqual([[1], [1], [1]]);
@@ -78,7 +78,7 @@ describe('the window and the size of appends', () => {
 });
 
 describe('applyBytesMax', () => {
-  it('bounds what one Ready hands out, and nothing is left behind', () => {
+  it('splits committed entries over several Ready batches without losing any', () => {
     const core = coreWith([1, 1, 1, 1, 1], { commit: 5 }, { applyBytesMax: 2 });
     const handed: number[][] = [];
     while (core.hasReady()) handed.push(core.ready().committed.map((entry) => entry.index));
@@ -86,8 +86,8 @@ describe('applyBytesMax', () => {
   });
 });
 
-describe('messages kept back for a disk that hangs', () => {
-  it('are bounded, the rest is lost and counted', () => {
+describe('messages held for a hung disk', () => {
+  it('are dropped and counted beyond the limit', () => {
     const core = coreWith();
     core.step({ kind: 'heartbeat', ...fromB, term: 1, commit: 0, round: 0 });
     for (let count = 1; count < heldMessagesMax; count++) {
@@ -103,12 +103,12 @@ describe('messages kept back for a disk that hangs', () => {
   });
 });
 
-describe('a breach of the prefix hash', () => {
+describe('a prefix hash mismatch', () => {
   const entries = entriesOf([1, 1, 2]);
   const other = 'ffffffffffffffff';
   const second = { index: 2, term: 1, hash: entries[1]?.hash ?? '' };
 
-  it('stops the member before anything is taken: at the previous entry, naming both hashes', () => {
+  it('at the previous entry halts the member before appending, and names both hashes', () => {
     const core = coreWith([1, 1]);
     const append = appendFrom(2, { ...second, hash: other }, entries.slice(2), 2);
     expect(() => core.step(append)).toThrow(InvariantError);
@@ -116,27 +116,27 @@ describe('a breach of the prefix hash', () => {
     expect(core.status()).toMatchObject({ lastIndex: 2, commit: 0 });
   });
 
-  it('stops the member at an entry that it holds with another hash', () => {
+  it('at an existing entry halts the member', () => {
     const core = coreWith([1, 1]);
     const damaged = entries.map((entry) => (entry.index === 2 ? { ...entry, hash: other } : entry));
     expect(() => core.step(appendFrom(2, emptyBase, damaged, 2))).toThrow(new RegExp(`${second.hash}.*${other}`));
     expect(core.status()).toMatchObject({ lastIndex: 2, commit: 0 });
   });
 
-  it('stops the member at an entry whose content does not give its hash', () => {
+  it('between an entry and its content halts the member', () => {
     const core = coreWith([1, 1]);
     const damaged = entries.map((entry) => (entry.index === 3 ? { ...entry, data: bytesOf('damaged') } : entry));
     expect(() => core.step(appendFrom(2, emptyBase, damaged, 2))).toThrow(/entry 3 of term 2 .* its content gives/);
     expect(core.status()).toMatchObject({ lastIndex: 2, commit: 0 });
   });
 
-  it('stops the member at a snapshot that ends with another hash than its log holds there', () => {
+  it('between a snapshot and the log halts the member', () => {
     const core = coreWith([1, 1]);
     const snapshot = { ...second, hash: other };
     expect(() => core.step({ kind: 'snapshot', ...fromB, term: 2, snapshot, membership })).toThrow(InvariantError);
   });
 
-  it('stops the member at an entry in place of a committed one', () => {
+  it('that would replace a committed entry halts the member', () => {
     const core = coreWith([1, 1], { commit: 2 });
     const conflicting = entriesOf([1, 2]);
     expect(() => core.step(appendFrom(3, emptyBase, conflicting))).toThrow(/would replace entry 2/);
@@ -144,7 +144,7 @@ describe('a breach of the prefix hash', () => {
     expect(core.lastIndex).toBe(2);
   });
 
-  it('takes an append that begins below its base, if it agrees at the base', () => {
+  it('is not reported for an append that starts below the log base and matches at the base', () => {
     const base = { index: 2, term: 1, hash: second.hash };
     const initial = { base, entries: [], commit: 2, applied: 2, hardState: { term: 1, vote: '' } };
     const core = coreWith([], initial);
@@ -172,7 +172,7 @@ describe('settings and disk', () => {
     { newFollowerEntriesMax: 0 },
     { readRoundsMax: 0 },
     { pendingReadsMax: 0 },
-  ])('refuses %j', (config) => {
+  ])('rejects %j', (config) => {
     expect(() => coreWith([], {}, config)).toThrow(InvariantError);
   });
 
@@ -182,7 +182,7 @@ describe('settings and disk', () => {
     { applied: 1 },
     { commit: -1 },
     { hardState: { term: 2 ** 53, vote: '' } },
-  ])('refuses a disk with terms 2, 2 and %j', (initial) => {
+  ])('rejects a disk with terms 2, 2 and %j', (initial) => {
     expect(() => coreWith([2, 2], initial)).toThrow(InvariantError);
   });
 });

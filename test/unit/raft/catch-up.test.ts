@@ -9,7 +9,7 @@ describe('CatchUp', () => {
     expect(learner.isCaughtUp(0, 0, max)).toBe(false);
     learner.note(99, 200, 25, max);
     expect(learner.isCaughtUp(99, 25, max)).toBe(false);
-    // The first round took 30 ticks; the second is of what came in these.
+    // The first round took 30 ticks; the second covers the entries appended meanwhile.
     learner.note(100, 130, 30, max);
     expect(learner.isCaughtUp(100, 30, max)).toBe(false);
     learner.note(130, 140, 39, max);
@@ -25,17 +25,17 @@ describe('CatchUp', () => {
     expect(faster.isCaughtUp(5, max - 1, max)).toBe(true);
   });
 
-  it('keeps who holds everything, however long nothing comes', () => {
+  it('stays caught up while the log is idle', () => {
     const learner = new CatchUp(5, 0);
     for (let tick = 1; tick < 100; tick++) learner.note(5, 5, tick, max);
     expect(learner.isCaughtUp(5, 100, max)).toBe(true);
-    // What comes then begins a round.
+    // The next entry starts a round.
     learner.note(5, 6, 100, max);
     learner.note(6, 6, 101, max);
     expect(learner.isCaughtUp(6, 101, max)).toBe(true);
   });
 
-  it('loses who stands still while the log grows', () => {
+  it('is no longer caught up if the learner stalls while the log grows', () => {
     const learner = new CatchUp(5, 0);
     learner.note(5, 5, 1, max);
     learner.note(5, 9, 2, max);
@@ -47,7 +47,7 @@ describe('CatchUp', () => {
     expect(learner.isCaughtUp(11, 22, max)).toBe(true);
   });
 
-  it('takes whoever holds everything, however long that took', () => {
+  it('is caught up once the learner has the whole log, however long that took', () => {
     const learner = new CatchUp(5, 0);
     learner.note(4, 5, 100, max);
     expect(learner.isCaughtUp(4, 100, max)).toBe(false);

@@ -11,12 +11,12 @@ export const demote = (id: MemberId): MembershipChange => ({ kind: 'demote', id 
 export const remove = (id: MemberId): MembershipChange => ({ kind: 'remove', id });
 export const replace = (id: MemberId, by: MemberId): MembershipChange => ({ kind: 'replace', id, by: recordOf(by) });
 
-/** The membership in force on a member, as text. */
+/** The effective membership on a member, as text. */
 export function inForce(net: Network, id: MemberId): string {
   return membershipText(net.member(id).raft.membership);
 }
 
-/** What a member knows to be committed, as text. */
+/** A member's committed membership, as text. */
 export function committed(net: Network, id: MemberId): string {
   const { committedMembership } = net.member(id);
   return committedMembership === undefined ? 'none' : membershipText(committedMembership);

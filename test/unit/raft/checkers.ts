@@ -11,15 +11,15 @@ interface Known {
   readonly hash: string;
 }
 
-/** Observes a cluster from outside and throws when it breaks one of the promises of the algorithm (figure 3). */
+/** Observes a cluster and throws on any violation of Raft's safety properties (figure 3). */
 export class Checkers implements Observer {
-  /** That of the newest applied entry which says one. */
+  /** The latest applied membership. */
   #membership: Membership;
   #membershipIndex = 0;
   readonly #memberships = new Map<number, Membership>();
   readonly #leaders = new Map<number, MemberId>();
   readonly #votes = new Map<string, MemberId>();
-  /** What was applied at each index, ever, by anybody. */
+  /** The entry that any member has applied at each index. */
   readonly #applied = new Map<number, Known>();
   /** Every (index, term) ever seen on a disk or applied, with the hash of its prefix. */
   readonly #prefixes = new Map<string, string>();
@@ -32,7 +32,7 @@ export class Checkers implements Observer {
     this.#membership = membership;
   }
 
-  /** As applied by anybody. */
+  /** The latest membership that any member has applied. */
   get membership(): Membership {
     return this.#membership;
   }
@@ -63,7 +63,7 @@ export class Checkers implements Observer {
     this.#leaders.set(state.term, member.id);
     // Leader completeness: whatever anybody has applied is in the log of a leader of a later term.
     const { base, term } = member.raft.status();
-    // One that is removed leads on, and may even be elected, until that is committed.
+    // A removed member keeps leading, and may even be elected, until its removal is committed.
     if (known === undefined && !mayHaveVote(member.raft, member.id))
       throw new Error(`${member.id} leads without a vote`);
     if (term !== state.term) return;
@@ -76,7 +76,7 @@ export class Checkers implements Observer {
     }
   }
 
-  /** A snapshot says the membership at its index (C5). */
+  /** A snapshot carries the membership at its index (C5). */
   snapshotSent(member: Member, index: number, membership: Membership): void {
     const newest = Math.max(...[...this.#memberships.keys()].filter((known) => known <= index));
     const expected = this.#memberships.get(newest);
@@ -128,7 +128,7 @@ export class Checkers implements Observer {
       throw new Error(`${member.id} reads at ${read.index}, ${least} was applied before it asked`);
   }
 
-  /** To be told of each read when it is asked for. */
+  /** Call it when a read is requested. */
   readAsked(context: ReadContext): void {
     this.#reads.set(readKey(context), this.#greatestCommit);
   }
@@ -137,7 +137,7 @@ export class Checkers implements Observer {
     this.#commits.delete(member.id);
   }
 
-  /** What can be seen only from all disks together; to be called at any time. */
+  /** Checks the properties that span all disks. May be called at any time. */
   check(members: readonly Member[]): void {
     for (const member of members) {
       if (member.core === undefined) continue;
@@ -157,14 +157,14 @@ export class Checkers implements Observer {
       if (base.index >= this.#greatestCommit) return true;
       return entries[this.#greatestCommit - base.index - 1]?.hash === newest.hash;
     });
-    // Whoever committed it needed these: alone once the joint state is left, else together with the old half.
+    // The commit needed a majority of these voters, and of the old half too while joint.
     const { voters } = this.#membership;
     if (holders.filter(({ id }) => holds(voters, id)).length * 2 <= voters.length) {
       throw new Error(`entry ${this.#greatestCommit} is applied and on ${holders.length} disks`);
     }
   }
 
-  /** One step at a time: into a joint state, out of it to what it leads to, or without one where voters stay. */
+  /** Each change enters a joint state, leaves it for its target, or keeps the same voters. */
   #sawMembership({ index, data }: Entry): void {
     if (index <= this.#membershipIndex) return;
     const next = decodeMembership(data);

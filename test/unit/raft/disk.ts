@@ -5,11 +5,11 @@ import { noMembership } from '../../../src/core/raft/membership.ts';
 import type { Membership } from '../../../src/core/raft/membership.ts';
 import type { Entry, HardState, LogBase, Persist } from '../../../src/core/raft/types.ts';
 
-/** What one member of a test cluster has on disk: a dumb twin of the log and hard state files. */
+/** A test member's disk: a simple fake of the log and hard state files. */
 export class Disk {
   hardState: HardState = { term: 0, vote: '' };
   base: LogBase = { index: 0, term: 0, hash: emptyPrefixHash };
-  /** As of the base. */
+  /** The membership at the log base. */
   membership: Membership = noMembership;
   entries: Entry[] = [];
   commit = 0;
@@ -48,7 +48,7 @@ export class Disk {
     this.entries = this.entries.slice(dropped);
   }
 
-  /** What the next start finds. The state is rebuilt from the base. */
+  /** The state loaded at the next start. The state machine is rebuilt from the base. */
   initial(): RaftInitial {
     const commit = Math.max(this.commit, this.base.index);
     const { hardState, base, membership, entries } = this;

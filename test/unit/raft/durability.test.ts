@@ -3,7 +3,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { Durability } from '../../../src/core/raft/durability.ts';
 
 describe('Durability', () => {
-  it('moves on with the reports, each of which covers all before it', () => {
+  it('advances with each report, which covers all earlier steps', () => {
     const durability = new Durability(4);
     expect([durability.durableIndex, durability.handedIndex]).toEqual([4, 4]);
     const first = durability.handOut(6, false);
@@ -34,7 +34,7 @@ describe('Durability', () => {
     expect(durability.durableIndex).toBe(9);
   });
 
-  it('takes back what was durable when it is replaced', () => {
+  it('lowers the durable index on truncation', () => {
     const durability = new Durability(9);
     durability.cutTo(6);
     expect([durability.durableIndex, durability.handedIndex]).toEqual([6, 6]);
@@ -67,7 +67,7 @@ describe('Durability', () => {
     expect([durability.durableHardVersion, durability.hardVersion]).toEqual([1, 2]);
   });
 
-  it('refuses a report of what was never handed out', () => {
+  it('rejects a report for an unknown sequence number', () => {
     const durability = new Durability(0);
     durability.handOut(1, false);
     expect(() => durability.report(2)).toThrow(InvariantError);

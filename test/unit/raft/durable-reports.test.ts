@@ -5,8 +5,8 @@ import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fro
 
 const membership = membershipOf(['a', 'b', 'c']);
 
-describe('what waits for the disk', () => {
-  it('keeps a vote back until it is durable', () => {
+describe('waiting for durability', () => {
+  it('holds a vote response until the vote is durable', () => {
     const core = coreWith();
     core.step({ kind: 'vote-request', ...fromB, term: 1, preVote: false, lastIndex: 0, lastTerm: 0 });
     const ready = core.ready();
@@ -17,7 +17,7 @@ describe('what waits for the disk', () => {
     expect(core.ready().messages).toMatchObject([{ kind: 'vote-reply', granted: true, term: 1 }]);
   });
 
-  it('keeps vote requests back until the own vote is durable, and counts it only then', () => {
+  it('sends vote requests and counts its own vote only once that vote is durable', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     drain(core);
@@ -29,7 +29,7 @@ describe('what waits for the disk', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('does not take the report of an earlier step for that of its own vote', () => {
+  it('does not count its own vote on the report of an earlier step', () => {
     const core = coreWith([], {}, { voters: ['a'] });
     while (core.role === 'follower') core.tick();
     core.reportDurable(core.ready().persist?.sequence ?? 0);
@@ -46,7 +46,7 @@ describe('what waits for the disk', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('drops what still waits when the term changes', () => {
+  it('drops held messages when the term changes', () => {
     const core = coreWith();
     core.step({ kind: 'vote-request', ...fromB, term: 1, preVote: false, lastIndex: 0, lastTerm: 0 });
     const first = core.ready();
@@ -72,7 +72,7 @@ describe('what waits for the disk', () => {
     expect(core.ready().messages).toMatchObject([{ accepted: true, matchIndex: 3 }]);
   });
 
-  it('acknowledges with one message what one report covers', () => {
+  it('sends one acknowledgement per durability report', () => {
     const core = coreWith();
     const entries = entriesOf([1, 1]);
     core.step(appendFrom(1, emptyBase, entries.slice(0, 1)));
@@ -83,7 +83,7 @@ describe('what waits for the disk', () => {
     expect(core.ready().messages).toMatchObject([{ accepted: true, matchIndex: 2 }]);
   });
 
-  it('never acknowledges to a new leader what the report of an overtaken write seems to cover', () => {
+  it('does not acknowledge replaced entries to a new leader on a stale report', () => {
     const core = coreWith();
     const old = entriesOf([1, 1, 1]);
     core.step(appendFrom(1, emptyBase, old));
@@ -99,7 +99,7 @@ describe('what waits for the disk', () => {
     expect(core.ready().messages).toMatchObject([{ to: 'c', term: 2, accepted: true, matchIndex: 3 }]);
   });
 
-  it('lets the leader count itself only as far as its own disk', () => {
+  it('counts the leader toward a commit only up to its durable index', () => {
     const core = coreWith();
     makeLeader(core);
     const ready = core.ready();
@@ -122,7 +122,7 @@ describe('what waits for the disk', () => {
     expect(() => core.compact(1)).toThrow('durable');
   });
 
-  it('hands each entry to the disk once, and what replaces it from where it differs', () => {
+  it('persists each entry once, and replacements from the first conflict', () => {
     const core = coreWith([1, 1, 1]);
     expect(core.ready().persist).toBeUndefined();
     core.step(appendFrom(2, { ...emptyBase, ...entriesOf([1])[0] }, entriesOf([1, 2]).slice(1)));
@@ -132,7 +132,7 @@ describe('what waits for the disk', () => {
     expect(core.ready().persist).toBeUndefined();
   });
 
-  it('hands out nothing to apply above a snapshot that is not durable', () => {
+  it('applies no entries after a snapshot until the snapshot is durable', () => {
     const core = coreWith();
     const base = { index: 5, term: 1, hash: '0123456789abcdef' };
     core.step({ kind: 'snapshot', ...fromB, term: 1, snapshot: base, membership });
@@ -148,13 +148,13 @@ describe('what waits for the disk', () => {
     expect(core.ready()).toMatchObject({ committed: [{ index: 6 }], messages: [{ accepted: true, matchIndex: 6 }] });
   });
 
-  it('tells commit with each step, never more than the steps so far hold', () => {
+  it('includes the commit index in each persist step, capped at the last entry', () => {
     const core = coreWith();
     core.step(appendFrom(1, emptyBase, entriesOf([1, 1]), 9));
     expect(core.ready().persist).toMatchObject({ commit: 2, entries: [{ index: 1 }, { index: 2 }] });
   });
 
-  it('starts from what is on disk: hands out again what is committed and not applied', () => {
+  it('replays committed but unapplied entries after a restart', () => {
     const core = coreWith([1, 1, 1], { commit: 3, applied: 1 });
     expect(core.ready().committed.map((entry) => entry.index)).toEqual([2, 3]);
     expect(() => core.reportApplied(4)).toThrow('handed out');

@@ -51,7 +51,7 @@ describe('a suspected leader', () => {
     ]);
   });
 
-  it('keeps this member from granting no pre-votes any more', () => {
+  it('no longer stops this member from granting pre-votes', () => {
     const core = follower();
     core.suspectLeader(false);
     core.step(preVote);
@@ -59,7 +59,7 @@ describe('a suspected leader', () => {
     expect(core.role).toBe('follower');
   });
 
-  it('lets this member give the pre-vote that it has refused a moment before', () => {
+  it('makes this member grant a pre-vote that it just rejected', () => {
     const core = follower();
     core.step(preVote);
     expect(drain(core)).toMatchObject([{ kind: 'vote-reply', granted: false }]);
@@ -67,7 +67,7 @@ describe('a suspected leader', () => {
     expect(drain(core)).toMatchObject([{ kind: 'vote-reply', to: 'c', term: 2, preVote: true, granted: true }]);
   });
 
-  it('lets it give none that was refused long ago, or for a term that is over', () => {
+  it('does not revive a pre-vote rejected long ago or in an earlier term', () => {
     const core = follower();
     core.step(preVote);
     for (let tick = 0; tick < 3; tick++) core.tick();
@@ -82,7 +82,7 @@ describe('a suspected leader', () => {
     expect(drain(later)).toEqual([]);
   });
 
-  it('has this member wait for pre-votes of five that refuse at first', () => {
+  it('keeps this member a pre-candidate after initial rejections in a cluster of five', () => {
     const core = coreWith([1], {}, { voters: ['a', 'b', 'c', 'd', 'e'] });
     core.step(heartbeat);
     drain(core);
@@ -95,7 +95,7 @@ describe('a suspected leader', () => {
     expect(core.role).toBe('candidate');
   });
 
-  it('counts a pre-vote that was refused at first, and no vote', () => {
+  it('lets a rejected pre-vote be granted later, but not a rejected vote', () => {
     const core = follower();
     core.suspectLeader();
     drain(core);
@@ -123,7 +123,7 @@ describe('a suspected leader', () => {
         membership: membershipOf(['a', 'b', 'c']),
       } as const,
     ],
-  ])('is believed again at %s, which ends the campaign', (_what, word) => {
+  ])('is trusted again after sending %s, which ends the campaign', (_what, word) => {
     const core = follower();
     core.suspectLeader();
     drain(core);
@@ -135,7 +135,7 @@ describe('a suspected leader', () => {
     expect(drain(core)).toMatchObject([{ granted: false }]);
   });
 
-  it('is suspected once a term', () => {
+  it('is suspected only once per term', () => {
     const core = follower();
     expect(core.suspectLeader()).toBe(true);
     expect(core.suspectLeader()).toBe(false);
@@ -145,7 +145,7 @@ describe('a suspected leader', () => {
     expect(core.suspectLeader()).toBe(true);
   });
 
-  it('is not of an earlier term: a word of one changes nothing', () => {
+  it('stays suspected after a message from an earlier term', () => {
     const core = coreWith([1], { hardState: { term: 3, vote: '' } });
     core.step({ ...heartbeat, term: 3 });
     core.suspectLeader();
@@ -153,7 +153,7 @@ describe('a suspected leader', () => {
     expect([core.role, core.leader]).toEqual(['pre-candidate', '']);
   });
 
-  it('is not this member itself, nor nobody', () => {
+  it('must be a known leader other than this member', () => {
     const leader = coreWith();
     makeLeader(leader);
     expect([leader.suspectLeader(), leader.retrySuspicion(), leader.role]).toEqual([false, false, 'leader']);
@@ -161,7 +161,7 @@ describe('a suspected leader', () => {
     expect([fresh.suspectLeader(), fresh.retrySuspicion(), fresh.role]).toEqual([false, false, 'follower']);
   });
 
-  it('voids the reads that were sent to it', () => {
+  it('has its forwarded reads aborted', () => {
     const net = led();
     const context = net.member('b').read();
     net.checkers.readAsked(context);
@@ -173,8 +173,8 @@ describe('a suspected leader', () => {
   });
 });
 
-describe('a suspicion that stands', () => {
-  it('asks again, and wins once another member suspects too', () => {
+describe('an active suspicion', () => {
+  it('retries, and wins once another member suspects the leader too', () => {
     const net = led();
     net.crash('a');
     net.member('b').raft.suspectLeader();
@@ -188,7 +188,7 @@ describe('a suspicion that stands', () => {
     expect(net.leader?.id).toBe('b');
   });
 
-  it('asks again also while answers are due', () => {
+  it('retries even while responses are outstanding', () => {
     const core = follower();
     core.suspectLeader();
     expect(drain(core)).toHaveLength(2);
@@ -196,7 +196,7 @@ describe('a suspicion that stands', () => {
     expect([core.role, drain(core).length]).toEqual(['pre-candidate', 2]);
   });
 
-  it('outlasts its own campaign: its votes may have been split with another that has seen the same', () => {
+  it('survives its own candidacy, since the vote may be split', () => {
     const core = follower();
     core.suspectLeader();
     drain(core);
@@ -208,7 +208,7 @@ describe('a suspicion that stands', () => {
     expect(drain(core).every((message) => message.kind === 'vote-request' && message.term === 3)).toBe(true);
   });
 
-  it('waits for votes that nobody has refused: they are only late', () => {
+  it('waits for late votes if none was rejected', () => {
     const core = follower();
     core.suspectLeader();
     drain(core);
@@ -220,7 +220,7 @@ describe('a suspicion that stands', () => {
     expect(core.role).toBe('leader');
   });
 
-  it(`gives up ${candidaciesGivenUpMax} candidacies, then the timeouts hold: other votes may only be late`, () => {
+  it(`abandons ${candidaciesGivenUpMax} candidacies, then falls back to election timeouts`, () => {
     const core = follower();
     core.suspectLeader();
     for (let times = 0; times <= candidaciesGivenUpMax; times++) {
@@ -236,7 +236,7 @@ describe('a suspicion that stands', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('ends its own campaign with the first word of a new leader', () => {
+  it('ends at the first message from a new leader', () => {
     const core = follower();
     core.suspectLeader();
     core.step({ kind: 'vote-reply', ...fromC, term: 2, preVote: true, granted: true });
@@ -252,7 +252,7 @@ describe('a suspicion that stands', () => {
     expect([core.role, core.retrySuspicion()]).toEqual(['follower', false]);
   });
 
-  it('ends where another leads by now', () => {
+  it('ends once another member leads', () => {
     const net = led();
     net.crash('a');
     net.member('b').raft.suspectLeader(false);
@@ -261,7 +261,7 @@ describe('a suspicion that stands', () => {
     expect([net.leader?.id, net.member('b').raft.retrySuspicion()]).toEqual(['c', false]);
   });
 
-  it('waits where the host campaigns later, by rank', () => {
+  it('lets the host delay the campaign by rank', () => {
     const core = follower();
     expect(core.suspectLeader(false)).toBe(true);
     expect([core.role, core.leader, drain(core)]).toEqual(['follower', '', []]);
@@ -269,14 +269,14 @@ describe('a suspicion that stands', () => {
     expect(core.role).toBe('pre-candidate');
   });
 
-  it('leaves the election timeout as it is: without evidence the member campaigns as always', () => {
+  it('does not affect the regular election timeout', () => {
     const core = follower();
     core.suspectLeader(false);
     for (let tick = 0; tick < 20; tick++) core.tick();
     expect(core.role).toBe('pre-candidate');
   });
 
-  it('never makes a candidate of one that may not campaign', () => {
+  it('never makes an ineligible member or a learner campaign', () => {
     const ineligible = follower();
     ineligible.setEligible(false);
     expect([ineligible.suspectLeader(), ineligible.retrySuspicion(), ineligible.role]).toEqual([
@@ -294,7 +294,7 @@ describe('a suspicion that stands', () => {
     expect(drain(learner)).toMatchObject([{ granted: true }]);
   });
 
-  it('is not there after a restart', () => {
+  it('does not survive a restart', () => {
     const net = led();
     net.member('b').raft.suspectLeader(false);
     net.restart('b');
@@ -303,14 +303,14 @@ describe('a suspicion that stands', () => {
 });
 
 describe('a leader that was suspected wrongly', () => {
-  it('goes on leading its term', () => {
+  it('continues leading its term', () => {
     const net = led();
     net.member('b').raft.suspectLeader();
     net.run(30);
     expect([net.leader?.id, net.member('a').raft.term, net.member('b').raft.leader]).toEqual(['a', 1, 'a']);
   });
 
-  it('loses the election that both others begin, and no entry that it committed', () => {
+  it('is replaced if both followers suspect it, without losing committed entries', () => {
     const net = led();
     net.propose('a', 'x');
     net.settle();
@@ -327,8 +327,8 @@ describe('a leader that was suspected wrongly', () => {
   });
 });
 
-describe('two that see the leader die at the same moment', () => {
-  /** b and c ask each other before either has an answer. */
+describe('two members that detect a dead leader simultaneously', () => {
+  /** b and c ask each other before either has a response. */
   function crossing(net: Network): void {
     net.crash('a');
     net.member('b').raft.suspectLeader();
@@ -336,7 +336,7 @@ describe('two that see the leader die at the same moment', () => {
     net.settle(({ kind }) => kind === 'vote-request');
   }
 
-  it('do not split the votes: the one with the greater id gives way', () => {
+  it('do not split the vote: the greater id yields', () => {
     const net = led();
     crossing(net);
     expect([net.member('b').raft.role, net.member('c').raft.role]).toEqual(['pre-candidate', 'follower']);
@@ -354,7 +354,7 @@ describe('two that see the leader die at the same moment', () => {
     expect([net.leader?.id, net.member('c').raft.term]).toEqual(['c', 2]);
   });
 
-  it('do not ask in between: who has given a pre-vote waits for the vote to be asked for', () => {
+  it('wait for the real vote request after granting a pre-vote', () => {
     const core = follower();
     core.suspectLeader(false);
     core.step(preVote);
@@ -364,7 +364,7 @@ describe('two that see the leader die at the same moment', () => {
     expect([core.retrySuspicion(), core.role]).toEqual([true, 'pre-candidate']);
   });
 
-  it('give way a few times a term: one that asks for ever and cannot win holds up nobody', () => {
+  it('yield only a few times per term, so a hopeless candidate cannot block the election', () => {
     const core = follower();
     core.suspectLeader();
     for (let time = 0; time < yieldsMax; time++) {
@@ -377,7 +377,7 @@ describe('two that see the leader die at the same moment', () => {
     expect([drain(core).at(-1), core.role]).toMatchObject([{ to: preVote.from, granted: true }, 'pre-candidate']);
   });
 
-  it('try themselves in the end, also where others ask all the time', () => {
+  it('eventually campaign even under constant pre-vote requests', () => {
     const core = follower();
     core.suspectLeader(false);
     let ticks = 0;
@@ -389,7 +389,7 @@ describe('two that see the leader die at the same moment', () => {
     expect([core.role, ticks]).toEqual(['pre-candidate', yieldsMax + yieldTicks]);
   });
 
-  it('give way to nobody who has no vote', () => {
+  it('do not yield to a non-voter', () => {
     const core = follower();
     core.suspectLeader();
     core.step({ ...preVote, from: 'A', lastIndex: 9 });

@@ -21,7 +21,7 @@ export function contextText(context: ReadContext): string {
   return `${context.member}${context.boot}#${context.counter}`;
 }
 
-/** One line: who to whom, kind, term and what matters of the rest. */
+/** Formats a message as one line: sender, receiver, kind, term and the relevant fields. */
 export function messageText(message: Message): string {
   return `${message.from}->${message.to} ${message.kind} term=${message.term} ${bodyText(message)}`.trimEnd();
 }

@@ -3,7 +3,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { Inflights } from '../../../src/core/raft/inflights.ts';
 
 describe('Inflights', () => {
-  it('is full at its bound of messages', () => {
+  it('is full at its limit of messages', () => {
     const window = new Inflights(2, 1000);
     window.add(1, 10);
     expect(window.full).toBe(false);
@@ -12,7 +12,7 @@ describe('Inflights', () => {
     expect(() => window.add(6, 1)).toThrow(InvariantError);
   });
 
-  it('is full at its bound of bytes, and takes the message that crosses it', () => {
+  it('is full at its limit of bytes, and accepts the message that crosses it', () => {
     const window = new Inflights(100, 20);
     window.add(1, 19);
     expect(window.full).toBe(false);
@@ -39,7 +39,7 @@ describe('Inflights', () => {
     expect([window.count, window.bytes]).toEqual([0, 0]);
   });
 
-  it('takes messages only in the order of their entries', () => {
+  it('accepts messages only in the order of their entries', () => {
     const window = new Inflights(3, 1000);
     window.add(2, 1);
     expect(() => window.add(2, 1)).toThrow(InvariantError);

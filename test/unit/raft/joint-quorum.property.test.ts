@@ -25,7 +25,7 @@ function decidingSets([voters, outgoing]: readonly [readonly string[], readonly 
 }
 
 describe('JointQuorum', () => {
-  it('agrees on the greatest number that all of some deciding set have reached', { timeout }, () => {
+  it('agrees on the highest index that some joint quorum has reached', { timeout }, () => {
     fc.assert(
       fc.property(halves, numbers, (both, reached) => {
         const of = (id: string): number => reached[names.indexOf(id)] ?? 0;
@@ -36,7 +36,7 @@ describe('JointQuorum', () => {
     );
   });
 
-  it('is won when some deciding set granted, lost when none can any more', { timeout }, () => {
+  it('is won when a joint quorum has granted, and lost when none can', { timeout }, () => {
     const seen = new Set<VoteResult>();
     fc.assert(
       fc.property(halves, numbers, (both, reached) => {
@@ -54,7 +54,7 @@ describe('JointQuorum', () => {
     expect(seen.size).toBe(3);
   });
 
-  it('asks each voter once, whichever half it is in, in the same order on every member', { timeout }, () => {
+  it('lists each voter of both halves once, in sorted order', { timeout }, () => {
     fc.assert(
       fc.property(halves, ([voters, outgoing]) => {
         const quorum = new JointQuorum(voters, outgoing);
@@ -72,7 +72,7 @@ describe('JointQuorum', () => {
     expect(() => quorum.result(() => true)).toThrow(InvariantError);
   });
 
-  it('lets any two deciding sets of neighbouring memberships meet', { timeout }, () => {
+  it('guarantees that quorums of consecutive memberships intersect', { timeout }, () => {
     fc.assert(
       fc.property(halves, ([voters, outgoing]) => {
         if (outgoing.length === 0) return;

@@ -12,20 +12,20 @@ const withLearner = membershipOf(['a', 'b', 'c'], { learners: [learnerOf('d')] }
 /** Member a is a learner of voters b, c and d, in term 1. */
 const learner = () => coreWith([1], { membership: membershipOf(['b', 'c', 'd'], { learners: [learnerOf('a')] }) });
 
-describe('a learner that is to vote by itself', () => {
+describe('a learner with autoPromote', () => {
   const silenceTicksMax = promotedSilenceHeartbeatsMax * raftDefaults.heartbeatTicks;
 
   it.each([
     [silenceTicksMax, true],
     [silenceTicksMax + 1, false],
-  ])('and was silent for %i ticks: %s', (ticks, isPromoted) => {
+  ])('after %i ticks of silence is promoted: %s', (ticks, isPromoted) => {
     const core = coreWith([], { membership: membershipOf(['a', 'b', 'c'], { learners: [learnerOf('d', true)] }) });
     makeLeader(core);
     drain(core);
     const { term } = core;
     core.step({ ...ackFromB(term, 1), from: 'd' });
     for (let tick = 1; tick < ticks; tick++) core.tick();
-    // Until now no change of the members was possible.
+    // Until now no membership change was possible.
     core.step(ackFromB(term, 1));
     drain(core);
     core.tick();
@@ -37,13 +37,13 @@ describe('a learner that is to vote by itself', () => {
 });
 
 describe('a learner', () => {
-  it('never campaigns, however long it hears nobody', () => {
+  it('never campaigns, even without a leader', () => {
     const core = learner();
     for (let tick = 0; tick < 100; tick++) core.tick();
     expect([core.role, core.term, drain(core)]).toEqual(['follower', 1, []]);
   });
 
-  it('answers vote requests, since whoever asks may know that it is a voter', () => {
+  it('answers vote requests, since the candidate may know of its promotion', () => {
     const core = learner();
     core.step({ ...voteRequest, ...fromB, preVote: true });
     core.step({ ...voteRequest, ...fromB });
@@ -55,14 +55,14 @@ describe('a learner', () => {
     expect(drain(core)).toMatchObject([{ granted: false }]);
   });
 
-  it('keeps its vote over a restart like any other', () => {
+  it('persists its vote across a restart', () => {
     const membership = membershipOf(['b', 'c', 'd'], { learners: [learnerOf('a')] });
     const core = coreWith([1], { membership, hardState: { term: 2, vote: 'b' } });
     core.step({ ...voteRequest, ...fromC });
     expect(drain(core)).toMatchObject([{ granted: false }]);
   });
 
-  it('does not disturb a live leader: it refuses as voters do', () => {
+  it('does not disturb a live leader: it rejects as voters do', () => {
     const core = learner();
     core.step({ kind: 'heartbeat', ...fromB, term: 1, commit: 0, round: 0 });
     core.step({ ...voteRequest, ...fromC, preVote: true });
@@ -95,7 +95,7 @@ describe('a learner', () => {
     expect(net.member('d').raft.leader).toBe('a');
   });
 
-  it('counts in no commit', () => {
+  it('does not count toward a commit', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership: withLearner });
     net.elect('a');
     net.isolate('b');
@@ -106,7 +106,7 @@ describe('a learner', () => {
     expect(net.member('a').raft.acknowledgedBy('d')).toBe(2);
   });
 
-  it('counts in no election', () => {
+  it('does not count toward an election', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership: withLearner });
     net.isolate('a', 'd');
     for (let times = 0; times < 5; times++) {
@@ -123,7 +123,7 @@ describe('a learner', () => {
     expect(net.wire.map(({ to }) => to)).toEqual(['b', 'c']);
   });
 
-  it('keeps no leader in office', () => {
+  it('does not count toward the quorum check', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership: withLearner });
     net.elect('a');
     net.isolate('a', 'd');
@@ -131,7 +131,7 @@ describe('a learner', () => {
     expect(net.member('a').raft.role).toBe('follower');
   });
 
-  it('confirms no read', () => {
+  it('does not count toward confirming a read', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership: withLearner });
     net.elect('a');
     net.run(2);
@@ -142,7 +142,7 @@ describe('a learner', () => {
     expect(net.member('a').confirmed).toEqual([]);
   });
 
-  it('hinders nobody when it is dead', () => {
+  it('does not block progress when it is down', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership: withLearner });
     net.elect('a');
     net.crash('d');
@@ -151,7 +151,7 @@ describe('a learner', () => {
     expect([net.leader?.id, net.member('c').state]).toEqual(['a', ['x']]);
   });
 
-  it('that is alone with one voter elects and commits by that one alone', () => {
+  it('does not keep a sole voter from electing itself and committing', () => {
     const net = new Network({ members: ['a', 'b'], membership: membershipOf(['a'], { learners: [learnerOf('b')] }) });
     net.crash('b');
     net.settle();
@@ -162,7 +162,7 @@ describe('a learner', () => {
 });
 
 describe('a vote or acknowledgement', () => {
-  it('of who has none counts for nothing', () => {
+  it('from a non-voter is ignored', () => {
     const core = coreWith([], { membership: withLearner });
     while (core.role === 'follower') core.tick();
     drain(core);
@@ -183,11 +183,11 @@ describe('a vote or acknowledgement', () => {
     expect(core.commit).toBe(0);
     core.step(ackFromB(1, 1));
     expect(core.commit).toBe(1);
-    // d is a member and is heard; e is none.
+    // d is a member, so its messages are processed; e is not.
     expect(core.status().dropped['unknown-member']).toBe(3);
   });
 
-  it('that was given before a removal counts no more after it', () => {
+  it('stops counting once its sender is removed', () => {
     const core = coreWith([], {}, { voters: ['a', 'b', 'c', 'd', 'e'] });
     while (core.role === 'follower') core.tick();
     for (const preVote of [true, false]) {
@@ -196,7 +196,7 @@ describe('a vote or acknowledgement', () => {
     }
     drain(core);
     for (const from of ['b', 'c', 'd', 'e']) core.step({ ...ackFromB(1, 1), from });
-    // d and e leave. Their acknowledgements of the final entry are those of strangers.
+    // d and e are removed, so their acknowledgements of the final entry come from non-members.
     core.proposeMembershipChange([
       { kind: 'remove', id: 'd' },
       { kind: 'remove', id: 'e' },
@@ -223,14 +223,14 @@ describe('a learner that catches up', () => {
     return net;
   }
 
-  it('is promoted by the leader itself where it was to be', () => {
+  it('is promoted automatically with autoPromote', () => {
     const net = longLog();
     net.change('a', [add('d', true)]);
     net.run(8);
     expect([committed(net, 'a'), committed(net, 'd')]).toEqual(['a b c d', 'a b c d']);
   });
 
-  it('stays a learner where it was not to be', () => {
+  it('stays a learner without autoPromote', () => {
     const net = longLog();
     net.change('a', [add('d')]);
     net.run(40);
@@ -265,7 +265,7 @@ describe('a learner that catches up', () => {
     const net = longLog();
     net.change('a', [add('d', true)]);
     net.settle();
-    // Nothing more of b and c is heard: the promotion goes on as far as the joint state.
+    // Nothing more of b and c is heard: the promotion continues as far as the joint state.
     net.isolate('b');
     net.isolate('c');
     net.run(5);
@@ -275,14 +275,14 @@ describe('a learner that catches up', () => {
     expect(committed(net, 'a')).toBe('a b c d');
   });
 
-  it('has to show its pace again after a restart', () => {
+  it('must catch up again after a restart', () => {
     const net = longLog();
     net.change('a', [add('d')]);
     net.settle();
     net.run(4);
     expect(net.member('a').raft.status().peers.at(-1)).toMatchObject({ id: 'd', caughtUp: true });
     net.restart('d');
-    // The leader hears of the new boot, and nothing yet of what it holds.
+    // The leader learns of the new boot, but not yet of its log.
     net.tick('a', 2);
     net.deliverOne(({ kind, to }) => kind === 'heartbeat' && to === 'd');
     net.deliverOne(({ kind, from }) => kind === 'heartbeat-reply' && from === 'd');
@@ -303,7 +303,7 @@ describe('a learner that catches up', () => {
     expect(committed(net, 'd')).toBe('a b c d');
   });
 
-  it('is told apart by its pace and not by its length', () => {
+  it('is judged by its replication rate, not by its log length', () => {
     const net = longLog();
     net.change('a', [add('d')]);
     // It answers heartbeats but gets no entries.
@@ -319,7 +319,7 @@ describe('a learner that catches up', () => {
     expect(net.member('a').raft.status().peers.at(-1)).toMatchObject({ caughtUp: true });
   });
 
-  it('can be made of a voter and become one again', () => {
+  it('can be a demoted voter, which is promoted again', () => {
     const net = new Network();
     net.elect('a');
     net.change('a', [demote('c')]);
@@ -333,7 +333,7 @@ describe('a learner that catches up', () => {
   });
 });
 
-describe('a member that knows of no cluster yet', () => {
+describe('a member with an empty membership', () => {
   const joining = () => coreWith([], { membership: membershipOf([]) });
 
   it('waits: it neither campaigns nor leads', () => {
@@ -343,7 +343,7 @@ describe('a member that knows of no cluster yet', () => {
     expect(core.suspectLeader()).toBe(false);
   });
 
-  it('takes the log of whoever leads, although it knows nobody', () => {
+  it('accepts entries from an unknown leader', () => {
     const core = joining();
     core.step({ kind: 'heartbeat', ...fromB, term: 3, commit: 0, round: 0 });
     core.step(appendFrom(3, emptyBase, entriesOf([1, 1])));
@@ -367,14 +367,14 @@ describe('a member that knows of no cluster yet', () => {
     expect(inForce(net, 'd')).toBe('a b c + d');
   });
 
-  it('cannot be brought to lead by who hands over', () => {
+  it('ignores TimeoutNow', () => {
     const core = joining();
     core.step({ kind: 'heartbeat', ...fromB, term: 1, commit: 0, round: 0 });
     core.step({ kind: 'timeout-now', ...fromB, term: 1, index: 0 });
     expect(core.role).toBe('follower');
   });
 
-  it('remembers a bounded number of strangers', () => {
+  it('tracks a limited number of non-members', () => {
     const core = joining();
     for (let number = 0; number < 1100; number++) {
       core.step({ ...voteRequest, ...fromB, from: `s${number}`, preVote: true });
@@ -385,7 +385,7 @@ describe('a member that knows of no cluster yet', () => {
 });
 
 describe('a leader with a learner', () => {
-  it('is told apart from the voters in its status', () => {
+  it('marks the learner in its status', () => {
     const core = coreWith([], { membership: withLearner });
     makeLeader(core);
     const { peers } = core.status();

@@ -24,11 +24,11 @@ function textOf(links: Links): string {
 }
 
 describe('link graphs', () => {
-  it('are 16 of three members and 218 of four, up to renaming', () => {
+  it('number 16 for three members and 218 for four, up to isomorphism', () => {
     expect([2, 3, 4].map((members) => linkGraphs(members).length)).toEqual([3, 16, 218]);
   });
 
-  it('name as centres those that exchange words with a majority', () => {
+  it('have as centres the members with two-way links to a majority', () => {
     const whole = [
       [true, true, true],
       [true, true, true],
@@ -53,7 +53,7 @@ describe('link graphs', () => {
     [3, 1],
     [4, stride],
   ])(
-    'of %d members with a centre have a leader that stays, wherever it was before',
+    'of %d members with a centre reach a stable leader from any initial one',
     { timeout: 600_000 },
     (members, every) => {
       const failed: string[] = [];
@@ -75,14 +75,14 @@ describe('link graphs', () => {
     },
   );
 
-  it('have no leader where the only centre lacks what a majority holds, until one more link is whole', () => {
+  it('have no leader if the only centre lacks committed entries, until one more link heals', () => {
     const members = ['a', 'b', 'c', 'd', 'e'];
     const net = new Network({ members });
     net.elect('a');
     net.isolate('c');
     net.propose('a', 'c never hears of this');
     net.run(2);
-    // Who could have told it is gone.
+    // Crash the member that could have sent it the entries.
     net.crash('a');
     net.heal();
     for (const from of ['b', 'd', 'e']) for (const to of ['b', 'd', 'e']) if (from !== to) net.cut(from, to);

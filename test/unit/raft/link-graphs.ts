@@ -5,7 +5,7 @@ import { bytesOf, Network } from './network.ts';
 /** Which members hear which: `links[from][to]`. A member always hears itself. */
 export type Links = readonly (readonly boolean[])[];
 
-/** Every graph of one-way links between so many members, one of each that differ only by the names of the members. */
+/** All directed link graphs on this many members, up to isomorphism. */
 export function linkGraphs(members: number): Links[] {
   const pairs = pairsOf(members);
   const orders = permutationsOf(Array.from({ length: members }, (_, at) => at));
@@ -21,7 +21,7 @@ export function linkGraphs(members: number): Links[] {
   return graphs;
 }
 
-/** Members that hear, and are heard by, so many others that they make a majority with them. */
+/** The members that have two-way links to a majority, counting themselves. */
 export function centresOf(links: Links): number[] {
   const everybody = links.map((_, at) => at);
   return everybody.filter((member) => {
@@ -31,13 +31,13 @@ export function centresOf(links: Links): number[] {
 }
 
 export interface GraphRun {
-  /** Ticks until the leader that stayed was elected; undefined where none did. */
+  /** Ticks until a stable leader was elected; undefined if none was. */
   readonly ticks: number | undefined;
-  /** Times that the term changed after that, within as long again. */
+  /** Term changes in an equally long period after that. */
   readonly laterTerms: number;
 }
 
-/** Cuts all links that the graph has not from a cluster at rest under this leader, and waits. */
+/** Starts an idle cluster under this leader, cuts all links missing from the graph, and waits. */
 export function runGraph(links: Links, leader: number, ticksMax: number): GraphRun {
   const names = ['a', 'b', 'c', 'd', 'e'].slice(0, links.length);
   const net = new Network({ members: names, randomOf: (id) => new SeededRandom(1 + names.indexOf(id) + 8 * leader) });
@@ -56,7 +56,7 @@ export function runGraph(links: Links, leader: number, ticksMax: number): GraphR
     works = now;
     since = now === '' ? undefined : tick;
   }
-  // What is written last is committed by who leads, or nobody leads.
+  // A working leader must commit a final write.
   const before = net.checkers.greatestCommit;
   net.leader?.raft.propose(bytesOf('probe'));
   net.run(4);
@@ -64,7 +64,7 @@ export function runGraph(links: Links, leader: number, ticksMax: number): GraphR
   return { ticks: stands ? since : undefined, laterTerms };
 }
 
-/** Who leads the highest term and confirms what it is asked, with that term; '' where nobody does. */
+/** The working leader of the highest term, with that term; '' if there is none. */
 function working(net: Network): string {
   const { leader } = net;
   if (leader === undefined) return '';

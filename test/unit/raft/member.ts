@@ -20,7 +20,7 @@ import { Disk } from './disk.ts';
 
 export type Settings = Partial<Omit<RaftConfig, 'id' | 'boot' | 'random'>>;
 
-/** What a test cluster may want to see of each member, as it happens. */
+/** Callbacks for observing each member of a test cluster. */
 export interface Observer {
   sent?(member: Member, message: Message): void;
   handed?(member: Member, step: Persist): void;
@@ -45,7 +45,7 @@ export class Member {
   confirmed: ConfirmedRead[] = [];
   voided: ReadContext[] = [];
   snapshotsWanted: MemberId[] = [];
-  /** As handed out last. */
+  /** The last membership that the core reported. */
   membership: Membership | undefined;
   committedMembership: Membership | undefined;
   transfersEnded: TransferEnd[] = [];
@@ -97,7 +97,7 @@ export class Member {
     this.core = new RaftCore({ ...config, random: this.#random }, initial);
   }
 
-  /** Stops at once. The first `written` of the steps under way are on disk all the same, though never reported. */
+  /** Stops at once. The first `written` of the steps in flight are on disk all the same, though never reported. */
   crash(written = 0): void {
     for (const step of this.unwritten.slice(0, written)) this.disk.write(step);
     for (const observer of this.#observers) observer.wrote?.(this);
@@ -105,7 +105,7 @@ export class Member {
     this.core = undefined;
   }
 
-  /** Takes what is ready until nothing is, and returns the messages. */
+  /** Processes Ready batches until none is left, and returns the messages. */
   drain(): Message[] {
     const messages: Message[] = [];
     for (let times = 0; this.core?.hasReady() === true; times++) {
@@ -143,7 +143,7 @@ export class Member {
     return [...ready.messages];
   }
 
-  /** Writes the first `count` steps under way, all by default, and reports them. */
+  /** Writes the first `count` steps in flight, all by default, and reports them. */
   write(count = this.unwritten.length): void {
     const steps = this.unwritten.splice(0, count);
     for (const step of steps) {
@@ -187,7 +187,7 @@ export class Member {
   }
 }
 
-/** What a core hands out although hasReady() said that there was nothing would be lost on a host. */
+/** A Ready must be empty if hasReady() was false, or a real host would miss its contents. */
 function mustBeEmpty(ready: Ready): void {
   const { messages, committed, confirmedReads, voidedReads, snapshotsWanted, transfersEnded } = ready;
   const lists = [messages, committed, confirmedReads, voidedReads, snapshotsWanted, transfersEnded];

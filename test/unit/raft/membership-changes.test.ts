@@ -11,7 +11,7 @@ function threeOfFive(): Network {
   return net;
 }
 
-/** The same, with d as a learner that has caught up. */
+/** Like `threeOfFive`, with d as a learner that has caught up. */
 function withLearner(): Network {
   const net = threeOfFive();
   net.change('a', [add('d')]);
@@ -53,8 +53,8 @@ describe("a follower's read during the change a b c -> a b d", () => {
   });
 });
 
-describe('a change of the membership', () => {
-  it('is in force on each member from the moment at which it holds the entry', () => {
+describe('a membership change', () => {
+  it('takes effect on each member as soon as it appends the entry', () => {
     const net = threeOfFive();
     expect(net.change('a', [add('d')])).toEqual({ outcome: 'accepted', index: 2, term: 1 });
     expect([inForce(net, 'a'), committed(net, 'a')]).toEqual(['a b c + d', 'a b c']);
@@ -66,7 +66,7 @@ describe('a change of the membership', () => {
     for (const id of ['a', 'b', 'c', 'd']) expect([id, committed(net, id)]).toEqual([id, 'a b c + d']);
   });
 
-  it('goes through a joint state by itself where voters change', () => {
+  it('passes through a joint state automatically if the voters change', () => {
     const net = withLearner();
     expect(net.change('a', [promote('d'), remove('b')])).toMatchObject({ outcome: 'accepted', index: 3 });
     expect(inForce(net, 'a')).toBe('a b c -> a c d');
@@ -86,7 +86,7 @@ describe('a change of the membership', () => {
     expect([inForce(net, 'a'), committed(net, 'd')]).toEqual(['a b d - c', 'a b d - c']);
   });
 
-  it('makes a voter at once of a new member where that is forced, and refuses it otherwise', () => {
+  it('adds a new member directly as a voter only if forced', () => {
     const net = threeOfFive();
     net.crash('c');
     expect(net.change('a', [replace('c', 'd')])).toEqual({ outcome: 'refused', reason: 'not-learner', ids: ['d'] });
@@ -96,7 +96,7 @@ describe('a change of the membership', () => {
     expect(committed(net, 'd')).toBe('a b d - c');
   });
 
-  it('takes commands meanwhile, which the joint state commits', () => {
+  it('does not block commands, which commit under the joint quorum', () => {
     const net = withLearner();
     net.change('a', [promote('d'), remove('c')]);
     expect(net.propose('a', 'x')).toMatchObject({ accepted: true, index: 4 });
@@ -105,7 +105,7 @@ describe('a change of the membership', () => {
     for (const id of ['a', 'b', 'd']) expect([id, net.member(id).state]).toEqual([id, ['x']]);
   });
 
-  it('hands the membership to the host when another is in force, and when another is committed', () => {
+  it('is reported to the host when it takes effect and when it commits', () => {
     const net = threeOfFive();
     const leader = net.member('a');
     expect([leader.membership, leader.committedMembership].map((each) => each && membershipText(each))).toEqual([
@@ -147,7 +147,7 @@ describe('a change of the membership', () => {
 });
 
 describe('a leader', () => {
-  it('takes one change at a time', () => {
+  it('accepts one change at a time', () => {
     const net = threeOfFive();
     net.change('a', [add('d')]);
     expect(net.change('a', [add('e')])).toEqual({ outcome: 'refused', reason: 'change-under-way', ids: [] });
@@ -155,11 +155,11 @@ describe('a leader', () => {
     expect(net.change('a', [add('e')])).toMatchObject({ outcome: 'accepted', index: 3 });
   });
 
-  it('takes none while a joint state lasts, nor before what follows it is committed', () => {
+  it('rejects changes until the entry that ends a joint state is committed', () => {
     const net = withLearner();
     net.change('a', [promote('d')]);
     expect(net.change('a', [add('e')])).toMatchObject({ reason: 'change-under-way' });
-    // Everybody gets the joint membership, nobody what follows it.
+    // Everybody gets the joint membership, but nobody gets the final one.
     for (const to of ['b', 'c', 'd']) {
       net.deliverOne((message) => message.kind === 'append' && message.to === to);
       net.deliverOne((message) => message.kind === 'append-reply' && message.from === to);
@@ -171,7 +171,7 @@ describe('a leader', () => {
     expect(net.change('a', [add('e')])).toMatchObject({ outcome: 'accepted' });
   });
 
-  it('takes none before an entry of its own term is committed', () => {
+  it('rejects changes until an entry of its own term is committed', () => {
     const net = threeOfFive();
     net.tick('b', 10);
     net.tick('c', 10);
@@ -184,7 +184,7 @@ describe('a leader', () => {
     expect(net.change('b', [add('d')])).toMatchObject({ outcome: 'accepted' });
   });
 
-  it('finds no change in what holds already, be it committed or not', () => {
+  it('treats a change that is already in the log as a no-op, committed or not', () => {
     const net = threeOfFive();
     expect(net.change('a', [add('b'), promote('c')])).toEqual({ outcome: 'unchanged', index: 0 });
     net.change('a', [add('d')]);
@@ -192,7 +192,7 @@ describe('a leader', () => {
     net.settle();
     net.run(4);
     net.change('a', [promote('d')]);
-    // The joint membership leads where this wants to go.
+    // The joint membership already has this target.
     expect(net.change('a', [promote('d')])).toEqual({ outcome: 'unchanged', index: 3 });
     net.settle();
     expect(net.change('a', [promote('d')])).toEqual({ outcome: 'unchanged', index: 4 });
@@ -209,7 +209,7 @@ describe('a leader', () => {
     expect(net.change('a', [promote('d')], true)).toMatchObject({ outcome: 'accepted' });
   });
 
-  it('refuses a plan that cannot be, with its reason and ids', () => {
+  it('rejects an invalid change with a reason and ids', () => {
     const net = threeOfFive();
     expect(net.change('a', [remove('z')])).toEqual({ outcome: 'refused', reason: 'unknown-id', ids: ['z'] });
     const everybody = ['a', 'b', 'c'].map(remove);
@@ -217,7 +217,7 @@ describe('a leader', () => {
     expect(net.member('a').raft.lastIndex).toBe(1);
   });
 
-  it('alone takes changes', () => {
+  it('is the only member that accepts changes, and only while eligible', () => {
     const net = threeOfFive();
     expect(net.change('b', [add('d')])).toEqual({ outcome: 'refused', reason: 'not-leader', ids: [] });
     net.member('a').raft.setEligible(false);
@@ -243,7 +243,7 @@ describe('a leader', () => {
     expect(committed(net, 'a')).toBe('a b d + c');
   });
 
-  it('takes commands up to its bound, and changes beyond it', () => {
+  it('accepts membership changes even above the limit on uncommitted bytes', () => {
     const net = new Network({
       members: ['a', 'b', 'c', 'd'],
       membership: membershipOf(['a', 'b', 'c']),
@@ -253,7 +253,7 @@ describe('a leader', () => {
     net.isolate('a');
     expect(net.propose('a', '0123456789')).toMatchObject({ accepted: true });
     expect(net.propose('a', 'x')).toMatchObject({ accepted: false, reason: 'uncommitted-full' });
-    // One that removes a dead member may be what lets anything be committed again.
+    // Removing a dead member may be the only way to commit again.
     expect(net.change('a', [remove('c')])).toMatchObject({ outcome: 'accepted' });
   });
 });
@@ -337,7 +337,7 @@ describe('a joint state', () => {
     net.isolate('b');
     net.isolate('c');
     net.run(4);
-    // Now b's answer is there, which it gave before, and d and e's.
+    // b's earlier response now counts together with those of d and e.
     expect(net.member('a').raft.commit).toBeGreaterThanOrEqual(2);
   });
 
@@ -384,12 +384,12 @@ describe('a joint state', () => {
     expect(net.member('a').raft.role).toBe('leader');
     net.settle();
     net.run(20);
-    // It led out of the state in which it had a vote.
+    // It completed the change that removed it.
     expect(net.leader?.id).toMatch(/[cde]/);
     expect(committed(net, 'c')).toBe('c d e - a b');
   });
 
-  it('confirms a leader, and its reads, by both halves', () => {
+  it('needs both halves for the quorum check and for reads', () => {
     const net = new Network({
       members: ['a', 'b', 'c', 'd', 'e'],
       membership: membershipOf(['a', 'b', 'c'], { learners: [learnerOf('d'), learnerOf('e')] }),

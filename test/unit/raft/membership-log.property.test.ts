@@ -26,11 +26,11 @@ const act: fc.Arbitrary<Act> = fc.oneof(
 );
 
 describe('MembershipLog', () => {
-  it('says what a list of entries says that is looked through from its end', () => {
+  it('matches a reference model that scans the entries backwards', () => {
     fc.assert(
       fc.property(fc.array(act, { maxLength: 40 }), (acts) => {
         const log = new MembershipLog(0, membershipOf(['z']), []);
-        // Place 0 is the base; '' where an entry says nothing.
+        // Index 0 is the base; '' marks an entry without a membership.
         let dumb = ['z'];
         let base = 0;
         for (const each of acts) {
@@ -60,7 +60,7 @@ describe('MembershipLog', () => {
     );
   });
 
-  it('finds the memberships of the log that it begins with', () => {
+  it('finds the memberships in the initial log', () => {
     const log = new MembershipLog(4, membershipOf(['a']), [saying(5, 'ab'), entry(6, bytesOf('x')), saying(7, 'abc')]);
     expect([4, 5, 6, 7, 8].map((index) => votersOf(log.at(index)))).toEqual(['a', 'ab', 'ab', 'abc', 'abc']);
     expect([log.index, votersOf(log.inForce)]).toEqual([7, 'abc']);
@@ -68,7 +68,7 @@ describe('MembershipLog', () => {
     expect([log.index, votersOf(log.at(20)), votersOf(log.inForce)]).toEqual([20, 'b', 'b']);
   });
 
-  it('passes over feature levels and halts at what it does not know', () => {
+  it('skips feature levels and halts at an unknown system entry', () => {
     const log = new MembershipLog(0, membershipOf(['a']), []);
     log.append([entry(1, encodeFeatureLevel(2)), entry(2, new Uint8Array(0))]);
     expect(votersOf(log.inForce)).toBe('a');
@@ -76,7 +76,7 @@ describe('MembershipLog', () => {
     expect(() => log.append([entry(3, Uint8Array.of(0xf0, 9))])).toThrow(InvariantError);
   });
 
-  it('takes no membership in front of one', () => {
+  it('rejects a membership entry whose index does not increase', () => {
     const log = new MembershipLog(5, membershipOf(['a']), []);
     expect(() => log.append([saying(5, 'ab')])).toThrow(InvariantError);
   });

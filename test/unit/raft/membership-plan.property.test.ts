@@ -25,7 +25,7 @@ const change: fc.Arbitrary<MembershipChange> = fc.oneof(
 /** Calls of several changes each, made one after the other from a cluster of three. */
 const calls = fc.array(fc.tuple(fc.array(change, { minLength: 1, maxLength: 4 }), fc.boolean()), { maxLength: 6 });
 
-/** The second version: one word for each member, `voter`, `learner`, `auto` or `removed`. */
+/** The reference model: one role per member. */
 type Standing = Map<string, 'voter' | 'learner' | 'auto' | 'removed'>;
 
 /** Makes the change; false where it cannot be made. */
@@ -79,7 +79,7 @@ const textOf = (standing: Standing): string =>
 const votersIn = (standing: Standing): string => textOf(new Map([...standing].filter(([, word]) => word === 'voter')));
 
 describe('planMembershipChange', () => {
-  it('comes to what the changes come to one by one', { timeout }, () => {
+  it('matches a reference model that applies the changes one by one', { timeout }, () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(calls, (wanted) => {
@@ -99,10 +99,10 @@ describe('planMembershipChange', () => {
           const { next } = plan;
           checkMembership(next);
           expect(decodeMembership(encodeMembership(next))).toEqual(next);
-          // A joint state exactly where the set of voters changes, and then from the very voters there were.
+          // The state is joint exactly if the voters change, and its outgoing half is the previous voters.
           const joint = votersIn(standing) !== votersIn(standingOf(current));
           expect(next.outgoing).toEqual(joint ? current.voters : []);
-          // Nobody is without the log on the way, and all who voted still do.
+          // During the transition every member still gets the log, and every voter still votes.
           for (const { id } of membersOf(current)) {
             if (isVoter(current, id)) expect(isVoter(next, id)).toBe(true);
           }

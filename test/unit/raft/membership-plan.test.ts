@@ -26,7 +26,7 @@ const remove = (id: string): MembershipChange => ({ kind: 'remove', id });
 const replace = (id: string, by: string): MembershipChange => ({ kind: 'replace', id, by: recordOf(by) });
 const move = (id: string, peerAddress: string): MembershipChange => ({ kind: 'set-address', id, peerAddress });
 
-/** What a plan comes to, as text. */
+/** The result of a plan, as text. */
 function planned(current: Membership, changes: readonly MembershipChange[], force = false): string {
   const plan = planMembershipChange(current, changes, { force });
   switch (plan.kind) {
@@ -86,7 +86,7 @@ describe('planMembershipChange', () => {
     ['what one change does and the next undoes', abc, [demote('a'), promote('a')]],
     ['removing in a joint state who is leaving', membershipOf(['a'], { outgoing: abc.voters }), [remove('b')]],
     ['promoting in a joint state who is coming', membershipOf(['a', 'b'], { outgoing: abc.voters }), [promote('b')]],
-  ])('finds no change in %s', (_what, current, changes) => {
+  ])('is a no-op for %s', (_what, current, changes) => {
     expect(planned(current, changes)).toBe('unchanged');
   });
 
@@ -107,11 +107,11 @@ describe('planMembershipChange', () => {
     ['to leave no voters', membershipOf(['a']), [remove('a')], 'no-voters-left'],
     ['to demote the last voter', membershipOf(['a']), [demote('a')], 'no-voters-left'],
     ['a second change before the first has ended', membershipOf(['a'], { outgoing: abc.voters }), [add('d')], 'joint'],
-  ])('refuses %s', (_what, current, changes, expected) => {
+  ])('rejects %s', (_what, current, changes, expected) => {
     expect(planned(current, changes)).toBe(`refused: ${expected}`);
   });
 
-  it('refuses another directory or address under a known id', () => {
+  it('rejects another directory or address under a known id', () => {
     const elsewhere = { ...recordOf('d'), directoryId: 'f'.repeat(32) };
     const moved = { ...recordOf('d'), peerAddress: 'd:9' };
     const change = (member: typeof moved): MembershipChange => ({ kind: 'add-learner', member, autoPromote: false });
@@ -128,23 +128,23 @@ describe('planMembershipChange', () => {
     ['directory id', { directoryId: 'X'.repeat(32) }],
     ['address', { peerAddress: '' }],
     ['long address', { peerAddress: 'a'.repeat(257) }],
-  ])('refuses a record with a bad %s', (_what, wrong) => {
+  ])('rejects a record with a bad %s', (_what, wrong) => {
     const member = { ...recordOf('d'), ...wrong };
     expect(planned(abc, [{ kind: 'add-learner', member, autoPromote: true }])).toBe(`refused: bad-record ${member.id}`);
     expect(planned(abc, [{ kind: 'replace', id: 'a', by: member }], true)).toBe(`refused: bad-record ${member.id}`);
   });
 
-  it('refuses an address that is none', () => {
+  it('rejects an invalid address', () => {
     expect(planned(abc, [move('a', '')])).toBe('refused: bad-record a');
     expect(planned(abc, [move('a', 'x'.repeat(257))])).toBe('refused: bad-record a');
     expect(planned(abc, [move('a', 'x'.repeat(256))])).toBe('a b c');
   });
 
-  it('takes a new successor where it is forced', () => {
+  it('accepts a new member as a replacement if forced', () => {
     expect(planned(abc, [replace('c', 'd')], true)).toBe('a b c -> a b d');
   });
 
-  it('changes an address in both halves, so that nobody is told in two ways', () => {
+  it('changes an address in both halves, so that the records agree', () => {
     const plan = planMembershipChange(abc, [remove('c'), move('a', 'a:9'), move('b', 'b:9')]);
     if (plan.kind !== 'changed') throw new Error(plan.kind);
     expect(plan.next.voters.map(({ peerAddress }) => peerAddress)).toEqual(['a:9', 'b:9']);
@@ -152,14 +152,14 @@ describe('planMembershipChange', () => {
     checkMembership(plan.next);
   });
 
-  it('changes the address of who is demoted', () => {
+  it('changes the address of a demoted voter', () => {
     const plan = planMembershipChange(abc, [demote('c'), move('c', 'c:9')]);
     if (plan.kind !== 'changed') throw new Error(plan.kind);
     checkMembership(plan.next);
     expect(membersOf(plan.next).map(({ peerAddress }) => peerAddress)).toEqual(['a:7401', 'b:7401', 'c:9']);
   });
 
-  it('changes only who is promoted by itself', () => {
+  it('can change just the autoPromote flag', () => {
     expect(planned(withLearner, [add('d', true)])).toBe('a b c + d*');
     expect(planned(membershipOf(['a'], { learners: [learnerOf('d', true)] }), [demote('d')])).toBe('a + d');
   });
@@ -179,7 +179,7 @@ describe('planMembershipChange', () => {
     expect(planned(full, [add(names.at(-1) ?? ''), remove('m30')])).toMatch(/m31 - m30$/);
   });
 
-  it(`remembers ${removedIdsMax} removed ids, and forgets the first in order for those that go later`, () => {
+  it(`remembers ${removedIdsMax} removed ids, then evicts the first in sort order`, () => {
     const ids = Array.from({ length: removedIdsMax }, (_, number) => `x${String(number).padStart(3, '0')}`);
     const nearly = membershipOf(['a', 'b', 'c'], { removedIds: ids.slice(1) });
     const full = membershipOf(['a', 'b', 'c'], { removedIds: ids });
@@ -193,7 +193,7 @@ describe('planMembershipChange', () => {
 });
 
 describe('leaveJoint', () => {
-  it('makes learners of those that were demoted and uses up the ids of those that are gone', () => {
+  it('turns demoted voters into learners and records removed ids', () => {
     const joint = membershipOf(['a', 'e'], {
       outgoing: ['a', 'b', 'c', 'd'].map(recordOf),
       learners: [learnerOf('f', true)],
@@ -205,7 +205,7 @@ describe('leaveJoint', () => {
     checkMembership(leaveJoint(joint));
   });
 
-  it('is asked of joint memberships alone', () => {
+  it('throws if the membership is not joint', () => {
     expect(() => leaveJoint(abc)).toThrow(InvariantError);
   });
 });
@@ -226,7 +226,7 @@ describe('keepsQuorum', () => {
 });
 
 describe('a membership', () => {
-  it('counts voters of both halves as voters, learners as none', () => {
+  it('counts both halves as voters, but not learners', () => {
     const joint = membershipOf(['b', 'c'], { outgoing: ['a', 'b'].map(recordOf), learners: [learnerOf('d')] });
     expect(['a', 'b', 'c', 'd', 'e'].filter((id) => isVoter(joint, id))).toEqual(['a', 'b', 'c']);
     expect(membersOf(joint)).toEqual(['a', 'b', 'c', 'd'].map(recordOf));
@@ -268,12 +268,12 @@ describe('a membership', () => {
       membershipOf(['a'], { outgoing: [{ ...recordOf('a'), peerAddress: 'z:1' }] }),
       /conflicting records/,
     ],
-  ])('has not %s', (_what, membership, expected) => {
+  ])('is invalid with %s', (_what, membership, expected) => {
     expect(membershipProblem(membership)).toMatch(expected);
     expect(() => checkMembership(membership)).toThrow(InvariantError);
   });
 
-  it('may be that of a member that knows of no cluster yet', () => {
+  it('may be empty', () => {
     expect(membershipProblem(noMembership)).toBeUndefined();
   });
 });

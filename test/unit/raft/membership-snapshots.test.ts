@@ -18,14 +18,14 @@ function led(count: number, settings: Settings = {}): Network {
   return net;
 }
 
-/** What the core of a member says about an index. */
+/** A member's membership at an index, as text. */
 function at(net: Network, id: string, index: number): string {
   const membership = net.member(id).raft.membershipAt(index);
   return membership === undefined ? 'none' : membershipText(membership);
 }
 
 describe('a snapshot', () => {
-  it('feeds a learner whose entries are gone, and says the membership', () => {
+  it('catches up a learner after compaction, and carries the membership', () => {
     const net = led(5);
     net.member('a').compact(6);
     net.join('d');
@@ -39,12 +39,12 @@ describe('a snapshot', () => {
     expect([at(net, 'd', 7), inForce(net, 'd')]).toEqual(['a b c + d*', 'a b c d']);
   });
 
-  it('spares a learner without entries a long log, and a short one is sent to it', () => {
+  it('is sent to an empty learner instead of a long log, but not of a short one', () => {
     for (const [newFollowerEntriesMax, wanted] of [
       [6, ['d']],
       [7, []],
     ] as const) {
-      // Seven are applied when d is fed: one of the leader, five with data, and the change that takes d in.
+      // Seven entries are applied when replication to d starts: the no-op, five commands, and the addition of d.
       const net = led(5, { newFollowerEntriesMax });
       net.join('d');
       expect(net.member('a').raft.status()).toMatchObject({ applied: 6, base: { index: 0 } });
@@ -57,7 +57,7 @@ describe('a snapshot', () => {
     }
   });
 
-  it('that failed is not tried again where the log reaches back to the first entry', () => {
+  it('is not retried after a failure if the whole log is retained', () => {
     const net = led(5, { newFollowerEntriesMax: 1 });
     net.join('d');
     net.change('a', [add('d', true)]);
@@ -68,7 +68,7 @@ describe('a snapshot', () => {
     expect([committed(net, 'd'), net.member('d').raft.status().base.index]).toEqual(['a b c d', 0]);
   });
 
-  it('of an earlier index says the membership of then, and the log what came later', () => {
+  it('carries the membership at its index, and later changes come from the log', () => {
     const net = led(5);
     net.change('a', [add('d')]);
     net.settle();
@@ -104,7 +104,7 @@ describe('a snapshot', () => {
     expect(committed(net, 'e')).toBe('a b d + c e');
   });
 
-  it('in a joint state lets its receiver elect by both halves', () => {
+  it('in a joint state makes its receiver need votes from both halves', () => {
     const joint = membershipOf(['c', 'd'], { outgoing: ['a', 'b', 'c'].map(recordOf) });
     const core = coreWith([], { membership: membershipOf(['c']) });
     const snapshot = { index: 9, term: 2, hash: '0123456789abcdef' };
@@ -121,7 +121,7 @@ describe('a snapshot', () => {
     expect(core.role).toBe('candidate');
   });
 
-  it('undoes what a log without its entries said', () => {
+  it('reverts the membership changes of a conflicting log', () => {
     const net = led(2);
     net.isolate('a');
     net.change('a', [remove('b')]);
@@ -150,17 +150,17 @@ describe('a snapshot', () => {
     expect(core.hasReady()).toBe(false);
   });
 
-  it('that the log holds already changes nothing of what it says', () => {
+  it('that the log already covers does not change the membership', () => {
     const core = coreWith([1, 1, 1]);
     const prefix = core.prefixAt(2);
     if (prefix === undefined) throw new Error('entry 2 is missing');
     const snapshot = { index: 2, ...prefix };
-    // A sender that says another membership is believed only where this log knows nothing.
+    // The snapshot's membership is used only if the log does not cover the snapshot.
     core.step({ kind: 'snapshot', ...fromB, term: 1, snapshot, membership: membershipOf(['x']) });
     expect([core.lastIndex, membershipText(core.membership)]).toEqual([3, 'a b c']);
   });
 
-  it('ends for a peer that was removed while it was under way', () => {
+  it('is abandoned if the peer is removed during the transfer', () => {
     const net = led(3);
     net.join('d');
     net.change('a', [add('d')]);
@@ -207,12 +207,12 @@ describe('compaction', () => {
     expect([at(net, 'a', 5), inForce(net, 'a')]).toEqual(['a b c -> a b c d', 'a b c d']);
   });
 
-  it('is not possible where a member that joined does not know the membership', () => {
+  it('is not possible if a member that joined does not know the membership', () => {
     const net = led(2);
     net.join('d');
     net.change('a', [add('d')]);
     net.run(4);
-    // What the cluster began with is in no entry.
+    // The initial membership is not in any entry.
     expect([at(net, 'd', 0), at(net, 'd', 3), at(net, 'd', 4)]).toEqual(['none', 'none', 'a b c + d']);
     expect(() => net.member('d').raft.compact(3)).toThrow(/of a membership that is not known/);
     net.member('d').compact(4);
@@ -220,7 +220,7 @@ describe('compaction', () => {
     expect([at(net, 'a', 0), at(net, 'a', 3)]).toEqual(['a b c', 'a b c']);
   });
 
-  it('says nothing of what is not committed', () => {
+  it('gets no membership for an uncommitted index', () => {
     const net = led(1);
     net.isolate('a');
     net.change('a', [add('d')]);
@@ -230,7 +230,7 @@ describe('compaction', () => {
 });
 
 describe('a restart', () => {
-  it('finds the membership in force in the log, behind the base', () => {
+  it('recovers the effective membership from entries after the base', () => {
     const net = led(1);
     net.change('a', [add('d')]);
     net.settle();
@@ -238,7 +238,7 @@ describe('a restart', () => {
     expect([inForce(net, 'b'), at(net, 'b', 0)]).toEqual(['a b c + d', 'a b c']);
   });
 
-  it('hands out what is committed page by page, memberships among them', () => {
+  it('replays committed entries in batches, including memberships', () => {
     const net = new Network({ settings: { applyBytesMax: 2 } });
     net.elect('a');
     net.join('d');
@@ -262,7 +262,7 @@ describe('a restart', () => {
     expect(committed(net, 'b')).toBe('a b c d');
   });
 
-  it('finds no membership that was cut off before it', () => {
+  it('does not recover a truncated membership', () => {
     const net = led(1);
     net.isolate('a');
     net.change('a', [remove('c')]);
@@ -276,7 +276,7 @@ describe('a restart', () => {
 });
 
 describe('entries that are replaced while they are written', () => {
-  it('leave the membership of the last replacement, and no report counts for another', () => {
+  it('leave the membership of the last replacement, and stale durability reports are ignored', () => {
     const core = coreWith();
     const say = (voters: string[], index: number, term: number, before: LogBase) => {
       const data = encodeMembership(membershipOf(voters));
@@ -299,14 +299,14 @@ describe('entries that are replaced while they are written', () => {
       'a b',
       'a b',
     ]);
-    // The first two writes are done. What they wrote at 2 is not what stands there now.
+    // The first two writes are done, but the entries they wrote at index 2 have since been replaced.
     core.reportDurable(second.persist?.sequence ?? 0);
     expect([written.persist?.entries.length, core.durableIndex]).toEqual([2, 1]);
     core.reportDurable(third.persist?.sequence ?? 0);
     expect(core.durableIndex).toBe(2);
   });
 
-  it('give a membership back that was in force before, without an entry of it', () => {
+  it('restore the previous membership if the replacement has none', () => {
     const core = coreWith();
     const [first] = entriesOf([1]);
     if (first === undefined) throw new Error('no entry');
@@ -321,7 +321,7 @@ describe('entries that are replaced while they are written', () => {
     expect(membership && membershipText(membership)).toBe('a b c');
   });
 
-  it('halt the member where they say a membership that cannot be read', () => {
+  it('halt the member if their membership cannot be decoded', () => {
     const core = coreWith();
     const data = Uint8Array.of(0xf0, 1, 1);
     const entry = { index: 1, term: 1, hash: extendPrefixHash(emptyBase.hash, 1, 1, data), data };
@@ -330,7 +330,7 @@ describe('entries that are replaced while they are written', () => {
 });
 
 describe('proposals', () => {
-  it('never begin with the byte of a system entry, but for a feature level', () => {
+  it('must not start with a system entry tag, except for a feature level', () => {
     const net = led(0);
     expect(() => net.member('a').raft.propose(Uint8Array.of(0xf0, 1))).toThrow(/commands begin with byte 240/);
     expect(() => net.member('a').raft.propose(Uint8Array.of(0xff))).toThrow(/commands begin with byte 255/);

@@ -52,16 +52,16 @@ function withField(value: unknown, path: readonly string[], field: unknown): unk
 }
 
 describe('isWellFormed', () => {
-  it.each(good.map((message) => [message.kind, message] as const))('takes a good %s', (_kind, message) => {
+  it.each(good.map((message) => [message.kind, message] as const))('accepts a valid %s', (_kind, message) => {
     expect(isWellFormed(message)).toBe(true);
   });
 
-  it('refuses nonsense in every field of every kind', () => {
+  it('rejects invalid values in every field of every kind', () => {
     for (const message of good) {
       for (const path of pathsOf(message)) {
         const isName = ['from', 'to', 'member', 'id', 'peerAddress'].includes(path.at(-1) ?? '');
         for (const value of isName ? [...nonsense.filter((value) => value !== '7'), ''] : nonsense) {
-          // Left out, it says that nobody has asked.
+          // This field is optional.
           if (path.at(-1) === 'transfer' && value === undefined) continue;
           const broken = withField(message, path, value) as Message;
           expect([path, value, isWellFormed(broken)]).toEqual([path, value, false]);
@@ -70,7 +70,7 @@ describe('isWellFormed', () => {
     }
   });
 
-  it('takes numbers up to the bound and no further', () => {
+  it('accepts numbers up to the limit and no further', () => {
     const reply = { kind: 'heartbeat-reply', ...fromB, term: 0, round: 0 } as const;
     expect(isWellFormed({ ...reply, round: peerNumberMax, term: peerNumberMax })).toBe(true);
     expect(isWellFormed({ ...reply, round: peerNumberMax + 1 })).toBe(false);
@@ -100,17 +100,17 @@ describe('isWellFormed', () => {
     ['no reads', { ...good[10], contexts: [] }],
     ['too many reads', { ...good[10], contexts: Array.from({ length: contextsPerMessageMax + 1 }, () => context) }],
     ['an unknown kind', { ...good[7], kind: 'gossip' }],
-  ])('refuses %s', (_what, message) => {
+  ])('rejects %s', (_what, message) => {
     expect(isWellFormed(message as Message)).toBe(false);
   });
 });
 
 describe('a core', () => {
-  it('drops and counts what is malformed, from a stranger, for another member or from itself', () => {
+  it('drops and counts malformed and misaddressed messages, and those from non-members or itself', () => {
     const core = coreWith();
     const heartbeat = { kind: 'heartbeat', ...fromB, term: 5, commit: 0, round: 0 } as const;
     core.step({ ...heartbeat, commit: -1 });
-    // Who leads may be a member that this one has yet to hear of; what a stranger answers is of no account.
+    // A leader may be a member that is still unknown here, but responses from non-members are ignored.
     core.step({ kind: 'heartbeat-reply', ...fromB, from: 'stranger', term: 5, round: 0 });
     core.step({ ...heartbeat, from: 'a' });
     core.step({ ...heartbeat, to: 'b' });
@@ -121,7 +121,7 @@ describe('a core', () => {
     expect(drain(core)).toEqual([]);
   });
 
-  it('drops acknowledgements and refusals of entries that were never sent', () => {
+  it('drops acknowledgements and rejections of entries that were never sent', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -130,7 +130,7 @@ describe('a core', () => {
     expect(core.status()).toMatchObject({ commit: 0, dropped: { malformed: 2 } });
   });
 
-  it('survives any message that is not a breach of the hash, in any role', () => {
+  it('survives any message that does not contradict its log, in any role', () => {
     const field = fc.oneof(fc.nat(6), fc.nat(6), fc.boolean(), fc.constantFrom<unknown>(...nonsense));
     const message = fc
       .tuple(fc.constantFrom(...good), fc.array(fc.tuple(fc.nat(40), field), { maxLength: 3 }), fc.nat(3))
@@ -151,7 +151,7 @@ describe('a core', () => {
             try {
               core.step(step);
             } catch (error) {
-              // What contradicts the log is a breach, and the only thing that may stop a core.
+              // Only a message that contradicts the log may halt a core.
               expect(error).toBeInstanceOf(InvariantError);
               expect((error as Error).message).toMatch(/hash|committed entry|would replace entry/);
               return;

@@ -32,7 +32,7 @@ class FixedRandom implements Random {
 export interface NetworkOptions {
   /** Those that are not in the membership wait with an empty disk. */
   readonly members?: readonly MemberId[];
-  /** At the start; all members are voters where it is not given. */
+  /** The initial membership. Default: all members are voters. */
   readonly membership?: Membership;
   readonly settings?: Settings;
   /** By default member number n times out after electionTicksMin + 2 + 3n ticks. */
@@ -42,8 +42,8 @@ export interface NetworkOptions {
 }
 
 /**
- * A cluster in memory whose every step is the test's: messages lie on the wire until delivered, ticks are given one by
- * one, disks may be held back. The checkers watch all of it.
+ * An in-memory cluster that the test drives step by step: messages stay on the wire until delivered, ticks are manual,
+ * and disk writes can be held. The checkers observe everything.
  */
 export class Network {
   readonly ids: MemberId[] = [];
@@ -96,7 +96,7 @@ export class Network {
     return leaders.sort((left, right) => right.raft.term - left.raft.term)[0];
   }
 
-  /** Puts onto the wire what running members have to send. */
+  /** Puts the outgoing messages of running members on the wire. */
   collect(): void {
     for (const member of this.running) this.wire.push(...member.drain());
   }
@@ -113,7 +113,7 @@ export class Network {
     return message;
   }
 
-  /** Hands a message over, unless there is a cut or nobody there. */
+  /** Delivers a message, unless the link is cut or the receiver is down. */
   hand(message: Message): void {
     if (this.#cuts.has(`${message.from}>${message.to}`)) return;
     this.#members.get(message.to)?.core?.step(message);
@@ -130,7 +130,7 @@ export class Network {
     throw new Error('the cluster does not come to rest');
   }
 
-  /** Loses what is on the wire and matches. */
+  /** Drops the matching messages from the wire. */
   lose(matches: (message: Message) => boolean = () => true): number {
     this.collect();
     const before = this.wire.length;

@@ -24,7 +24,7 @@ describe('Progress', () => {
     expect([progress.paused, progress.emptyAppendDue(0)]).toEqual([false, true]);
   });
 
-  it('goes down to the hint on a refusal, and believes only the newest', () => {
+  it('backs up to the hint on a rejection, and ignores stale rejections', () => {
     const progress = new Progress(limits, 11, 0);
     progress.sent(0, 0, 0);
     expect(progress.refused(9, 3)).toBe(false);
@@ -38,7 +38,7 @@ describe('Progress', () => {
     expect(progress.next).toBe(1);
   });
 
-  it('never goes down to what is acknowledged', () => {
+  it('keeps next above the match index', () => {
     const progress = replicating();
     progress.becomeProbe();
     expect(progress.next).toBe(6);
@@ -59,7 +59,7 @@ describe('Progress', () => {
     expect(progress.match).toBe(7);
   });
 
-  it('goes back to what is acknowledged when something in the pipeline was refused', () => {
+  it('falls back to the match index when a pipelined append is rejected', () => {
     const progress = replicating();
     progress.sent(2, 20, 0);
     expect(progress.refused(4, 0)).toBe(false);
@@ -68,7 +68,7 @@ describe('Progress', () => {
     expect([progress.state, progress.next, progress.inflights.count]).toEqual(['probe', 6, 0]);
   });
 
-  it('forgets with a restart of the follower that a snapshot has failed', () => {
+  it('clears a snapshot failure when the follower restarts', () => {
     const progress = replicating();
     progress.becomeSnapshot();
     progress.snapshotFailed();
@@ -77,24 +77,24 @@ describe('Progress', () => {
     expect([progress.snapshotHasFailed, progress.match]).toEqual([false, 0]);
   });
 
-  it('takes over what an acknowledgement says beyond what was sent', () => {
+  it('accepts an acknowledgement beyond the last sent entry', () => {
     const progress = replicating();
     progress.acknowledged(9, 0);
     expect([progress.match, progress.next]).toEqual([9, 10]);
   });
 
-  it('tells a new commit index once, and only if the follower was sent an entry that it covers', () => {
+  it('sends a new commit index once, and only if it covers an entry sent to the follower', () => {
     const progress = replicating();
     progress.sent(3, 30, 5);
     expect(progress.emptyAppendDue(5)).toBe(false);
     expect(progress.emptyAppendDue(8)).toBe(true);
     progress.sent(0, 0, 8);
     expect(progress.emptyAppendDue(8)).toBe(false);
-    // Everything sent is told to be committed, the rest will carry its own.
+    // All sent entries are announced as committed; later appends carry their own commit index.
     expect(progress.emptyAppendDue(9)).toBe(false);
   });
 
-  it('goes from replicate to probe when unreachable, and does not hurry a probe', () => {
+  it('switches from replicate to probe when unreachable, and does not resend a probe early', () => {
     const progress = replicating();
     progress.sent(1, 1, 0);
     progress.unreachable();
@@ -104,7 +104,7 @@ describe('Progress', () => {
     expect(progress.paused).toBe(true);
   });
 
-  it('waits while a snapshot is under way, then probes above it after a sign of life', () => {
+  it('pauses during a snapshot, then probes above it after a heartbeat response', () => {
     const progress = replicating();
     progress.becomeSnapshot();
     expect([progress.paused, progress.emptyAppendDue(9)]).toEqual([true, false]);
@@ -118,7 +118,7 @@ describe('Progress', () => {
     expect([progress.paused, progress.emptyAppendDue(0)]).toEqual([false, true]);
   });
 
-  it('tries again from what is acknowledged when the snapshot failed', () => {
+  it('retries from the match index after a failed snapshot', () => {
     const progress = replicating();
     progress.becomeSnapshot();
     progress.snapshotFailed();
@@ -127,7 +127,7 @@ describe('Progress', () => {
     expect(() => progress.snapshotInstalled(7)).toThrow(InvariantError);
   });
 
-  it('ends the wait for a snapshot when the follower acknowledges what the kept log continues', () => {
+  it('leaves the snapshot state once the match index reaches the log base', () => {
     const progress = replicating();
     progress.becomeSnapshot();
     progress.acknowledged(6, 8);
@@ -136,7 +136,7 @@ describe('Progress', () => {
     expect([progress.state, progress.next]).toEqual(['replicate', 9]);
   });
 
-  it('forgets everything of an earlier boot', () => {
+  it('resets when the follower restarts', () => {
     const progress = replicating();
     progress.roundAnswered(4);
     progress.sent(1, 1, 3);

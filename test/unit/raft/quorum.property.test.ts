@@ -60,7 +60,7 @@ describe('Quorum', () => {
     expect(new Quorum(['c', 'a', 'b']).has('d')).toBe(false);
   });
 
-  it('is neither empty nor names a voter twice', () => {
+  it('rejects an empty set and duplicate voters', () => {
     expect(() => new Quorum([])).toThrow(InvariantError);
     expect(() => new Quorum(['a', 'b', 'a'])).toThrow(InvariantError);
   });

@@ -7,7 +7,7 @@ import type { Entry } from '../../../src/core/raft/types.ts';
 import { bytesOf } from './network.ts';
 import { emptyBase, entriesOf } from './single.ts';
 
-/** The dumb twin: every entry since the beginning in one array, nothing ever forgotten. */
+/** The reference model: one array with every entry, never compacted. */
 class Twin {
   entries: Entry[] = [];
   base = 0;
@@ -120,7 +120,7 @@ function take(log: RaftLog, twin: Twin, bytesMax: number): void {
 function restart(log: RaftLog, twin: Twin, beyond: number): void {
   const index = twin.commit + beyond;
   const term = twin.prefix(twin.last).term + 1;
-  // What the snapshot covers above the twin's entries is unknown; any entries do.
+  // The entries that the snapshot covers beyond the model's are unknown; any will do.
   twin.entries.length = twin.commit;
   while (twin.entries.length < index) {
     twin.entries.push(entryAfter(twin, twin.entries.length + 1, term, bytesOf('s')));
@@ -168,7 +168,7 @@ function compare(log: RaftLog, twin: Twin): void {
 }
 
 describe('RaftLog', () => {
-  it('behaves like an array that never forgets', () => {
+  it('matches an array that is never compacted', () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 40 }), (actions) => {
         const log = new RaftLog(emptyBase, [], 0, 0);
@@ -182,7 +182,7 @@ describe('RaftLog', () => {
     );
   });
 
-  it('hands out at least one entry however small the bound, and no more bytes than the bound otherwise', () => {
+  it('returns committed entries up to the byte limit, but at least one', () => {
     const log = new RaftLog(emptyBase, entriesOf([1, 1, 1, 1]), 4, 0);
     expect(log.takeCommitted(1)).toHaveLength(1);
     expect(log.takeCommitted(2)).toHaveLength(2);
@@ -190,7 +190,7 @@ describe('RaftLog', () => {
     expect(log.takeCommitted(100)).toHaveLength(0);
   });
 
-  it('refuses what would break it', () => {
+  it('rejects input that would violate its invariants', () => {
     const entries = entriesOf([1, 1, 2]);
     const make = (): RaftLog => new RaftLog(emptyBase, entries, 2, 1);
     expect(() => new RaftLog(emptyBase, entries.slice(1), 0, 0)).toThrow(InvariantError);

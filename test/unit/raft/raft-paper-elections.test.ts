@@ -14,7 +14,7 @@ const kinds = (messages: readonly Message[]): string[] => messages.map((message)
 
 describe('section 5.1, Raft basics', () => {
   // 5.1: "if one server's current term is smaller than the other's, then it updates its current term to the larger".
-  it('takes over a larger term from any message that is not a pre-vote', () => {
+  it('adopts a higher term from any message except a pre-vote', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 4 });
     expect(core.term).toBe(4);
@@ -37,7 +37,7 @@ describe('section 5.1, Raft basics', () => {
   });
 
   // 5.1: "If a server receives a request with a stale term number, it rejects the request."
-  it('refuses requests of an earlier term and answers with its own', () => {
+  it('rejects requests of an earlier term and answers with its own', () => {
     const core = coreWith([], { hardState: { term: 5, vote: '' } });
     core.step({ ...voteRequest, ...fromB, term: 4 });
     core.step(appendFrom(4, emptyBase, entriesOf([4])));
@@ -159,7 +159,7 @@ describe('section 5.2, leader election', () => {
     { voters: 5, grants: 2, wins: true },
     { voters: 4, grants: 1, wins: false },
     { voters: 4, grants: 2, wins: true },
-  ])('wins with its own vote and $grants of $voters others: $wins', ({ voters, grants, wins }) => {
+  ])('with its own vote and $grants more among $voters voters, wins: $wins', ({ voters, grants, wins }) => {
     const names = ['a', 'b', 'c', 'd', 'e'].slice(0, voters);
     const core = coreWith([], {}, { voters: names });
     while (core.role === 'follower') core.tick();
@@ -176,7 +176,7 @@ describe('section 5.2, leader election', () => {
   });
 
   // 5.2: "Each server will vote for at most one candidate in a given term, on a first-come-first-served basis".
-  it('votes once per term, for the first who asks, and repeats that vote', () => {
+  it('votes once per term, for the first candidate, and repeats that vote', () => {
     const core = coreWith();
     core.step({ ...voteRequest, ...fromB, term: 1 });
     core.step({ ...voteRequest, ...fromC, term: 1 });
@@ -192,7 +192,7 @@ describe('section 5.2, leader election', () => {
 
   // 5.2: "Once a candidate wins an election, it becomes leader. It then sends [...] messages to all of the other
   // servers to establish its authority and prevent new elections."
-  it('speaks to all at once when it has won', () => {
+  it('sends appends to all peers as soon as it wins', () => {
     const core = coreWith();
     makeLeader(core);
     expect(drain(core).map((message) => [message.kind, message.to, message.term])).toEqual([
@@ -203,7 +203,7 @@ describe('section 5.2, leader election', () => {
 
   // 5.2: "If the leader's term [...] is at least as large as the candidate's current term, then the candidate
   // recognizes the leader as legitimate and returns to follower state."
-  it.each([1, 2])('returns to follower when a leader of term %i speaks to the candidate of term 1', (term) => {
+  it.each([1, 2])('steps down as a candidate of term 1 on hearing from a leader of term %i', (term) => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     core.step({ kind: 'vote-reply', ...fromB, term: 1, preVote: true, granted: true });
@@ -214,7 +214,7 @@ describe('section 5.2, leader election', () => {
 
   // 5.2: "If the term in the RPC is smaller than the candidate's current term, then the candidate rejects the RPC and
   // continues in candidate state."
-  it('stays a candidate when a leader of an earlier term speaks', () => {
+  it('stays a candidate on hearing from a leader of an earlier term', () => {
     const core = coreWith([], { hardState: { term: 3, vote: '' } });
     while (core.role === 'follower') core.tick();
     core.step({ kind: 'vote-reply', ...fromB, term: 4, preVote: true, granted: true });
@@ -240,7 +240,7 @@ describe('section 5.2, leader election', () => {
 
   // 5.2: "election timeouts are chosen randomly from a fixed interval"; "Each candidate restarts its randomized
   // election timeout at the start of an election".
-  it('draws the timeout anew from [min, max) for every election', () => {
+  it('picks a new random timeout in [min, max) for every election', () => {
     const core = coreWith();
     const lengths = new Set<number>();
     for (let election = 0; election < 200; election++) {

@@ -27,7 +27,7 @@ describe('section 5.3, log replication', () => {
   });
 
   // 5.3: "When the entry has been safely replicated, the leader applies the entry to its state machine".
-  it('hands an entry out to be applied when a majority holds it, not before', () => {
+  it('applies an entry only once a majority has it', () => {
     const net = new Network();
     net.elect('a');
     net.propose('a', 'x');
@@ -67,7 +67,7 @@ describe('section 5.3, log replication', () => {
   });
 
   // 5.3: "This also commits all preceding entries in the leader's log, including entries created by previous leaders."
-  it('commits what earlier leaders left along with the first entry of its own', () => {
+  it('commits entries of earlier terms together with its own first entry', () => {
     const core = coreWith([1, 2]);
     makeLeader(core);
     drain(core);
@@ -82,7 +82,7 @@ describe('section 5.3, log replication', () => {
 
   // 5.3: "The leader keeps track of the highest index it knows to be committed, and it includes that index in future
   // AppendEntries RPCs (including heartbeats) so that the other servers eventually find out."
-  it('tells followers how far is committed, and they apply it in log order', () => {
+  it('sends the commit index to followers, which apply entries in log order', () => {
     const net = new Network();
     net.elect('a');
     net.propose('a', 'x');
@@ -152,7 +152,7 @@ describe('section 5.3, log replication', () => {
 
   // 5.3: "When a leader first comes to power, it initializes all nextIndex values to the index just after the last
   // one in its log."
-  it('begins a term by asking each follower for the entry before its own first', () => {
+  it('starts a term by probing each follower at the entry before its no-op', () => {
     const core = coreWith([1, 1, 2]);
     makeLeader(core);
     expect(core.status().peers).toMatchObject([
@@ -164,7 +164,7 @@ describe('section 5.3, log replication', () => {
 
   // 5.3: "a new entry can be replicated with a single round of RPCs to a majority of the cluster; and a single slow
   // follower will not impact performance."
-  it('commits with one exchange with a majority while another follower is silent', () => {
+  it('commits after one round trip to a majority while another follower is silent', () => {
     const net = new Network();
     net.elect('a');
     net.isolate('c');
@@ -175,7 +175,7 @@ describe('section 5.3, log replication', () => {
   });
 
   // 5.3, figure 2: a late or repeated AppendEntries changes nothing and never shortens the log; 5.5: "idempotent".
-  it('is not moved by repeated appends, or late ones that end earlier', () => {
+  it('ignores duplicate appends, and is not truncated by delayed ones', () => {
     const core = coreWith();
     const entries = entriesOf([1, 1, 1]);
     core.step(appendFrom(1, emptyBase, entries));
@@ -188,7 +188,7 @@ describe('section 5.3, log replication', () => {
   });
 
   // 5.3, figure 2: "set commitIndex = min(leaderCommit, index of last new entry)".
-  it('commits no further than the append compared', () => {
+  it('commits only up to the last entry that the append verified', () => {
     const core = coreWith([1, 1, 1]);
     const prev = core.prefixAt(1);
     if (prev === undefined) throw new Error('entry 1 is missing');
@@ -264,7 +264,7 @@ describe('section 5.4, safety', () => {
 
   // 5.4.3, state machine safety: "if a server has applied a log entry at a given index to its state machine, no other
   // server will ever apply a different log entry for the same index".
-  it('applies the same at every index, also on members that held something else there', () => {
+  it('applies the same entry at every index, even on members that had a conflicting one', () => {
     const net = new Network();
     net.elect('a');
     net.isolate('a');

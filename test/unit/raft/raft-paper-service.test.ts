@@ -26,7 +26,7 @@ describe('section 7, log compaction', () => {
   });
 
   // 7: "each server takes snapshots independently".
-  it('forgets applied entries on its own, and still tells term and hash of the last of them', () => {
+  it('compacts independently, and keeps the term and hash of the last compacted entry', () => {
     const net = new Network();
     net.elect('a');
     net.propose('a', 'x');
@@ -44,7 +44,7 @@ describe('section 7, log compaction', () => {
 
   // 7: "the leader must occasionally send snapshots to followers that lag behind [...] when the leader has already
   // discarded the next log entry that it needs to send".
-  it('asks its host for a snapshot where the next entry is gone', () => {
+  it('asks its host for a snapshot if the next entry is gone', () => {
     const net = new Network();
     net.elect('a');
     net.isolate('c');
@@ -74,7 +74,7 @@ describe('section 7, log compaction', () => {
 
   // 7: "If instead the follower receives a snapshot that describes a prefix of its log [...] entries following the
   // snapshot are still valid and must be retained."
-  it('keeps its log when it holds what the snapshot ends with', () => {
+  it('keeps its log if it contains the last entry of the snapshot', () => {
     const core = coreWith([1, 1, 1, 1]);
     const prefix = core.prefixAt(3);
     if (prefix === undefined) throw new Error('entry 3 is missing');
@@ -84,7 +84,7 @@ describe('section 7, log compaction', () => {
   });
 
   // Figure 13, step 1: "Reply immediately if term < currentTerm".
-  it('refuses a snapshot of an earlier term', () => {
+  it('rejects a snapshot of an earlier term', () => {
     const core = coreWith([], { hardState: { term: 5, vote: '' } });
     core.step({ kind: 'snapshot', ...fromB, term: 4, snapshot: base, membership });
     expect(core.status()).toMatchObject({ lastIndex: 0, commit: 0 });
@@ -102,7 +102,7 @@ describe('section 7, log compaction', () => {
 describe('section 8, client interaction', () => {
   // 8: "If the client's first choice is not the leader, that server will reject the client's request and supply
   // information about the most recent leader it has heard from".
-  it('refuses proposals where it does not lead, and knows who does', () => {
+  it('rejects proposals on a follower, which knows the leader', () => {
     const net = new Network();
     net.elect('b');
     expect(net.propose('a', 'x')).toEqual({ accepted: false, reason: 'not-leader' });
@@ -165,9 +165,9 @@ describe('section 8, client interaction', () => {
     expect(net.member('a').voided).toEqual([context]);
   });
 
-  // 8: "Raft as described so far can execute a command multiple times": the core does not look into commands. What it
-  // owes to the state machine, which tells repeats by their serial numbers, is the same order everywhere, each once.
-  it('hands out each entry once and in the same order everywhere, also a command that was proposed twice', () => {
+  // 8: "Raft as described so far can execute a command multiple times": the core does not inspect commands. It delivers
+  // each entry once, in the same order everywhere; the state machine detects duplicates by serial number.
+  it('applies each entry once and in the same order everywhere, even a duplicate command', () => {
     const net = new Network();
     net.elect('a');
     net.propose('a', 'x#1');
@@ -179,7 +179,7 @@ describe('section 8, client interaction', () => {
   });
 
   // 8: whether a proposal took effect is known by index and term: another term at its index means that it never will.
-  it('tells the fate of a proposal by index and term', () => {
+  it('identifies the outcome of a proposal by index and term', () => {
     const net = new Network();
     net.elect('a');
     net.isolate('a');

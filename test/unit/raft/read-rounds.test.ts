@@ -8,7 +8,7 @@ const read = (counter: number, member = 'a', boot = 1): ReadContext => ({ member
 const counters = (contexts: readonly ReadContext[]): number[] => contexts.map((context) => context.counter);
 
 describe('ReadRounds', () => {
-  it('puts what waits into one round, and what comes later into the next', () => {
+  it('batches waiting reads into one round, and later reads into the next', () => {
     const rounds = new ReadRounds(100, 2);
     rounds.add(read(1));
     rounds.add(read(2));
@@ -35,7 +35,7 @@ describe('ReadRounds', () => {
     expect(rounds.underWay).toBe(1);
   });
 
-  it('starts no more rounds than its bound', () => {
+  it('starts no more rounds than its limit', () => {
     const rounds = new ReadRounds(100, 2);
     for (const counter of [1, 2, 3]) {
       rounds.add(read(counter));
@@ -47,7 +47,7 @@ describe('ReadRounds', () => {
     expect(rounds.canStart).toBe(true);
   });
 
-  it('takes no more reads than its bound, those under way included', () => {
+  it('accepts no more reads than its limit, those in flight included', () => {
     const rounds = new ReadRounds(2, 1);
     expect(rounds.add(read(1))).toBe('added');
     rounds.start(0);
@@ -57,7 +57,7 @@ describe('ReadRounds', () => {
     expect(rounds.add(read(3))).toBe('added');
   });
 
-  it('begins no round for patient reads alone, and takes them along with any', () => {
+  it('starts no round for piggybacked reads, but includes them in any other', () => {
     const rounds = new ReadRounds(100, 2);
     const patient: ReadContext = { ...read(1), patient: true };
     rounds.add(patient);
@@ -69,7 +69,7 @@ describe('ReadRounds', () => {
     expect(counters(rounds.confirm(1).map(({ context }) => context))).toEqual([1, 2]);
   });
 
-  it('remembers after a restart which of its reads are patient', () => {
+  it('remembers after a restart which of its reads are piggybacked', () => {
     const rounds = new ReadRounds(100, 2);
     rounds.add({ ...read(1), patient: true });
     rounds.start(4);
@@ -88,7 +88,7 @@ describe('ReadRounds', () => {
     expect(rounds.add(read(1, 'a', 2))).toBe('added');
   });
 
-  it('lets the reads of void rounds wait for a new one, first', () => {
+  it('requeues the reads of aborted rounds first', () => {
     const rounds = new ReadRounds(10, 4);
     rounds.add(read(1));
     rounds.start(5);
@@ -103,7 +103,7 @@ describe('ReadRounds', () => {
     ]);
   });
 
-  it('forgets the reads of a member that has started anew', () => {
+  it('forgets the reads of a member that has restarted', () => {
     const rounds = new ReadRounds(10, 4);
     rounds.add(read(1, 'b'));
     rounds.add(read(1, 'a'));
@@ -115,7 +115,7 @@ describe('ReadRounds', () => {
     expect(rounds.canStart).toBe(false);
   });
 
-  it('gives everything back when the term is over, and counts anew', () => {
+  it('returns all reads and resets the round number when cleared', () => {
     const rounds = new ReadRounds(10, 4);
     rounds.add(read(1));
     rounds.start(5);
@@ -126,7 +126,7 @@ describe('ReadRounds', () => {
 });
 
 describe('ReadForwards', () => {
-  it('sends what is queued once, and knows its answers', () => {
+  it('sends queued reads once, and matches their responses', () => {
     const forwards = new ReadForwards(10);
     forwards.add(read(1));
     forwards.add(read(2));
@@ -138,7 +138,7 @@ describe('ReadForwards', () => {
     expect(forwards.size).toBe(1);
   });
 
-  it('sends again what is not answered in time', () => {
+  it('resends reads that time out', () => {
     const forwards = new ReadForwards(10);
     forwards.add(read(1));
     forwards.send(5);
@@ -152,7 +152,7 @@ describe('ReadForwards', () => {
     expect(forwards.size).toBe(3);
   });
 
-  it('takes no more than its bound, sent ones included', () => {
+  it('accepts no more than its limit, sent ones included', () => {
     const forwards = new ReadForwards(2);
     forwards.add(read(1));
     forwards.send(0);
@@ -163,13 +163,13 @@ describe('ReadForwards', () => {
     forwards.check();
   });
 
-  it('puts no more than the bound of a message into one', () => {
+  it('splits reads at the limit per message', () => {
     const forwards = new ReadForwards(contextsPerMessageMax + 1);
     for (let counter = 0; counter <= contextsPerMessageMax; counter++) forwards.add(read(counter));
     expect(forwards.send(0).map((batch) => batch.length)).toEqual([contextsPerMessageMax, 1]);
   });
 
-  it('gives everything back when there is nobody to answer', () => {
+  it('returns all reads when cleared', () => {
     const forwards = new ReadForwards(10);
     forwards.add(read(1));
     forwards.send(0);

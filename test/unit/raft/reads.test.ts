@@ -17,7 +17,7 @@ function follower(config: Parameters<typeof coreWith>[2] = {}): RaftCore {
 }
 
 describe('reads on a leader', () => {
-  it('gives up reads beyond its bound at once, own ones and those of peers', () => {
+  it('aborts local and forwarded reads beyond the limit', () => {
     const core = leaderOfFive({ pendingReadsMax: 2 });
     core.readIndex(read(1));
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b'), read(2, 'b')] });
@@ -30,7 +30,7 @@ describe('reads on a leader', () => {
     expect(core.status().pendingReads).toBe(2);
   });
 
-  it('answers a request that the network repeats only once while it is pending', () => {
+  it('answers a duplicate of a pending request only once', () => {
     const core = leaderOfFive();
     const request = { kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] } as const;
     core.step(request);
@@ -42,7 +42,7 @@ describe('reads on a leader', () => {
     expect(drain(core)).toMatchObject([{ kind: 'read-index-reply', contexts: [read(1, 'b')], index: 1 }]);
   });
 
-  it('lets a patient read wait for the heartbeat, which is a round then', () => {
+  it('confirms a piggybacked read with the next heartbeat', () => {
     const core = servingLeader({ heartbeatTicks: 2 });
     core.readIndex({ ...read(1), patient: true });
     expect(drain(core)).toEqual([]);
@@ -57,7 +57,7 @@ describe('reads on a leader', () => {
     expect(core.ready().confirmedReads).toHaveLength(1);
   });
 
-  it('takes a patient read of a peer along with the next round', () => {
+  it('includes a piggybacked read from a peer in the next round', () => {
     const core = servingLeader();
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [{ ...read(1, 'b'), patient: true }] });
     expect(drain(core)).toEqual([]);
@@ -76,7 +76,7 @@ describe('reads on a leader', () => {
     expect(core.ready().confirmedReads).toHaveLength(100);
   });
 
-  it('drops an answer to a round that was never begun', () => {
+  it('drops a response to a round that was never begun', () => {
     const core = servingLeader();
     core.step({ kind: 'heartbeat-reply', ...fromB, term: 1, round: 1 });
     expect(core.status().dropped.malformed).toBe(1);
@@ -84,7 +84,7 @@ describe('reads on a leader', () => {
     expect(core.ready().confirmedReads).toEqual([]);
   });
 
-  it('repeats the newest round with its heartbeats, so that a lost one is made good', () => {
+  it('repeats the latest round in heartbeats, to recover from message loss', () => {
     const core = servingLeader();
     core.readIndex(read(1));
     drain(core);
@@ -96,7 +96,7 @@ describe('reads on a leader', () => {
     ]);
   });
 
-  it('does not take an answer to a round from before a stall for one after it', () => {
+  it('ignores responses to rounds from before a stall', () => {
     const core = servingLeader();
     core.readIndex(read(1));
     drain(core);
@@ -107,7 +107,7 @@ describe('reads on a leader', () => {
     expect(core.ready().confirmedReads).toEqual([{ context: read(1), index: 1 }]);
   });
 
-  it('gives up all reads when it steps down, and tells the peers that asked', () => {
+  it('aborts all reads when it steps down, and notifies the peers that sent them', () => {
     const core = leaderOfFive();
     core.readIndex(read(1));
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] });
@@ -121,7 +121,7 @@ describe('reads on a leader', () => {
     ]);
   });
 
-  it('refuses a context of another member or boot from its own host', () => {
+  it('rejects a context of another member or boot from its own host', () => {
     const core = servingLeader();
     expect(() => core.readIndex(read(1, 'b'))).toThrow('read b/1/1');
     expect(() => core.readIndex(read(1, 'a', 2))).toThrow('read a/2/1');
@@ -129,10 +129,10 @@ describe('reads on a leader', () => {
   });
 });
 
-describe('the request of a peer', () => {
+describe('a ReadIndex request from a peer', () => {
   const request = { kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b')] } as const;
 
-  it('is answered without a round where the peer and the leader are a quorum', () => {
+  it('is answered without a round if the peer and the leader are a quorum', () => {
     const core = servingLeader();
     core.step(request);
     expect(drain(core)).toMatchObject([{ kind: 'read-index-reply', to: 'b', index: 1, contexts: [read(1, 'b')] }]);
@@ -169,7 +169,7 @@ describe('the request of a peer', () => {
   });
 });
 
-describe('a further round', () => {
+describe('a subsequent read round', () => {
   let counter = 0;
   /** Starts a round, and returns the peers that it asks. */
   function askedBy(core: RaftCore): string[] {
@@ -195,7 +195,7 @@ describe('a further round', () => {
     expect(askedBy(five)).toEqual(['c', 'e']);
   });
 
-  it('asks all while one is under way', () => {
+  it('asks all peers while another round is in flight', () => {
     const core = afterOneRound();
     askedBy(core);
     expect(askedBy(core)).toEqual(['b', 'c']);
@@ -245,13 +245,13 @@ describe('reads on a follower', () => {
     expect(ready.voidedReads).toEqual([read(2)]);
   });
 
-  it('are void at once where no leader is known', () => {
+  it('are aborted at once if no leader is known', () => {
     const core = coreWith();
     core.readIndex(read(1));
     expect(core.ready().voidedReads).toEqual([read(1)]);
   });
 
-  it('are void at once beyond the bound', () => {
+  it('are aborted at once beyond the limit', () => {
     const core = follower({ pendingReadsMax: 1 });
     core.readIndex(read(1));
     core.readIndex(read(2));
@@ -261,7 +261,7 @@ describe('reads on a follower', () => {
   it.each([
     ['another leader in a later term', { ...heartbeat, ...fromC, term: 2 }],
     ['a later term', { kind: 'heartbeat-reply', ...fromC, term: 2, round: 0 }],
-  ] as const)('are void at %s', (_what, message) => {
+  ] as const)('are aborted on seeing %s', (_what, message) => {
     const core = follower();
     core.readIndex(read(1));
     drain(core);
@@ -271,14 +271,14 @@ describe('reads on a follower', () => {
     expect(core.ready().confirmedReads).toEqual([]);
   });
 
-  it('are void when it loses touch and campaigns', () => {
+  it('are aborted when it loses touch and campaigns', () => {
     const core = follower();
     core.readIndex(read(1));
     while (core.role === 'follower') core.tick();
     expect(core.ready().voidedReads).toEqual([read(1)]);
   });
 
-  it('are not taken from anybody but the leader', () => {
+  it('are confirmed only by the leader', () => {
     const core = follower();
     core.readIndex(read(1));
     drain(core);
@@ -286,7 +286,7 @@ describe('reads on a follower', () => {
     expect([core.ready().confirmedReads, core.status().dropped.unexpected]).toEqual([[], 1]);
   });
 
-  it('are asked for again when the request may be lost', () => {
+  it('are resent when the request may be lost', () => {
     const core = follower({ electionTicksMin: 10, electionTicksMax: 100 });
     core.readIndex(read(1));
     drain(core);
@@ -301,13 +301,13 @@ describe('reads on a follower', () => {
     expect(drain(core)).toMatchObject([{ kind: 'read-index', contexts: [read(1)] }]);
   });
 
-  it('are refused by a member that does not lead', () => {
+  it('are rejected by a member that does not lead', () => {
     const core = follower();
     core.step({ kind: 'read-index', ...fromC, term: 1, contexts: [read(1, 'c')] });
     expect(drain(core)).toMatchObject([{ kind: 'read-index-reply', to: 'c', index: 0, contexts: [read(1, 'c')] }]);
   });
 
-  it('see what was acknowledged before, whoever leads', () => {
+  it('see all earlier acknowledged writes, across leader changes', () => {
     const net = new Network();
     net.elect('a');
     net.propose('a', 'x');

@@ -4,7 +4,7 @@ import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';
 import { coreWith, drain, fromB, fromC } from './single.ts';
 
-/** Leader a of as many voters, all up to date. */
+/** These voters under leader a, all up to date. */
 function led(...members: string[]): Network {
   const net = new Network({ members });
   net.elect('a');
@@ -26,7 +26,7 @@ describe('a leader that removes itself', () => {
     expect(net.leader?.raft.term).toBe(2);
   });
 
-  it('does not count itself for what follows the joint state', () => {
+  it('does not count itself when committing the final membership', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('a')]);
     // The joint membership is committed by a and b, of both halves; c gets nothing.
@@ -39,7 +39,7 @@ describe('a leader that removes itself', () => {
     expect(committed(net, 'c')).toBe('b c - a');
   });
 
-  it('goes on feeding the others until then, commands included', () => {
+  it('keeps replicating commands until the removal commits', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('a')]);
     expect(net.propose('a', 'x')).toMatchObject({ accepted: true, index: 3 });
@@ -48,7 +48,7 @@ describe('a leader that removes itself', () => {
     expect([net.member('b').state, net.member('c').state]).toEqual([['x'], ['x']]);
   });
 
-  it('steps down as well when it makes a learner of itself, and follows', () => {
+  it('also steps down and follows after demoting itself to a learner', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [demote('a')]);
     net.settle();
@@ -59,7 +59,7 @@ describe('a leader that removes itself', () => {
     expect([net.member('a').state, net.member('a').raft.role]).toEqual([['x'], 'follower']);
   });
 
-  it('leaves the others to their timeouts where its word to campaign is lost', () => {
+  it('is replaced after an election timeout if its TimeoutNow is lost', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('a')]);
     net.settle(({ kind }) => kind !== 'timeout-now');
@@ -69,7 +69,7 @@ describe('a leader that removes itself', () => {
     expect(net.leader?.id).toMatch(/[bc]/);
   });
 
-  it('is dead before it is committed: another completes the change', () => {
+  it('and dies before the commit has the change completed by the next leader', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('a')]);
     net.settle(({ kind }) => kind === 'append');
@@ -80,8 +80,8 @@ describe('a leader that removes itself', () => {
   });
 });
 
-describe('a member that loses its vote by an entry that only it holds', () => {
-  /** Leader b of a and b has demoted itself, and stands alone with what follows the joint state. */
+describe('a member demoted by an entry that only it has', () => {
+  /** Leader b of voters a and b has demoted itself, and only b has the final membership entry. */
   function alone(): Network {
     const net = new Network({ members: ['a', 'b'] });
     net.elect('b');
@@ -95,11 +95,11 @@ describe('a member that loses its vote by an entry that only it holds', () => {
     return net;
   }
 
-  it('still campaigns, since the others cannot have its vote', () => {
+  it('still campaigns, since it would deny the others its vote', () => {
     const net = alone();
     for (const id of net.ids) net.tick(id, 10);
     net.lose();
-    // a needs b, which refuses: its own log is longer.
+    // a needs b, which rejects: its own log is longer.
     net.campaign('a');
     net.settle();
     expect(net.leader).toBeUndefined();
@@ -120,7 +120,7 @@ describe('a member that loses its vote by an entry that only it holds', () => {
     expect([net.member('b').raft.role, net.leader?.id]).toEqual(['follower', 'a']);
   });
 
-  it('campaigns no more once it knows that to be committed', () => {
+  it('stops campaigning once it knows that the entry is committed', () => {
     const net = alone();
     net.run(60);
     expect(net.leader?.id).toBe('a');
@@ -151,7 +151,7 @@ describe('a member that was removed', () => {
     expect(inForce(net, 'd')).toBe('a b c d');
   });
 
-  it('wins no election of those that removed it', () => {
+  it('cannot be elected by the members that removed it', () => {
     const net = led('a', 'b', 'c', 'd');
     net.isolate('d');
     net.change('a', [remove('d')]);
@@ -164,13 +164,13 @@ describe('a member that was removed', () => {
     net.campaign('d');
     net.settle();
     expect(net.member('d').raft.role).not.toBe('leader');
-    // Its requests are those of a used-up id.
+    // Its requests come from a removed id.
     expect(net.member('b').raft.status().dropped['unknown-member']).toBeGreaterThan(0);
     net.run(60);
     expect(net.leader?.id).toMatch(/[bc]/);
   });
 
-  it('confirms nobody and commits nothing', () => {
+  it('counts toward neither the quorum check nor commits', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('c')]);
     net.settle();
@@ -183,7 +183,7 @@ describe('a member that was removed', () => {
     expect(net.member('a').raft.role).toBe('follower');
   });
 
-  it('is fed no more', () => {
+  it('receives no more messages', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('c')]);
     net.settle();
@@ -210,7 +210,7 @@ describe('a member that was removed', () => {
 });
 
 describe('a member that others do not know yet', () => {
-  it('may lead: its entries are taken by one whose log ends before it came', () => {
+  it('can replicate as leader to a follower whose log predates its addition', () => {
     const net = led('a', 'b', 'c');
     net.join('d');
     net.isolate('c');
@@ -229,7 +229,7 @@ describe('a member that others do not know yet', () => {
     expect([net.member('c').raft.leader, inForce(net, 'c')]).toEqual(['d', 'a b c d']);
   });
 
-  it('gets the vote without which nobody could be elected', () => {
+  it('gets their vote when no leader could be elected without it', () => {
     const net = led('a', 'b', 'c');
     net.join('d');
     net.isolate('c');
@@ -250,7 +250,7 @@ describe('a member that others do not know yet', () => {
     expect(net.leader?.id).toBe('d');
   });
 
-  it('is not counted by one who does not know it', () => {
+  it('has its vote ignored by a candidate that does not know it', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     drain(core);
@@ -259,8 +259,8 @@ describe('a member that others do not know yet', () => {
   });
 });
 
-describe('a rejoiner', () => {
-  it('of a long partition does not disturb, by its pre-vote', () => {
+describe('a returning member', () => {
+  it('does not disrupt the leader after a long partition, thanks to pre-vote', () => {
     const net = led('a', 'b', 'c', 'd', 'e');
     net.isolate('e');
     net.run(100);
@@ -270,7 +270,7 @@ describe('a rejoiner', () => {
     expect([net.leader?.id, net.leader?.raft.term, net.member('e').raft.leader]).toEqual(['a', 1, 'a']);
   });
 
-  it('with a term ahead is taken back, and the leader leads a later term or another does', () => {
+  it('with a higher term rejoins after an election in a later term', () => {
     const net = led('a', 'b', 'c');
     net.isolate('c');
     net
@@ -297,7 +297,7 @@ describe('a split vote', () => {
     for (const id of net.ids) expect(net.member(id).raft.leader).toBe(net.leader?.id);
   });
 
-  it('is not made by learners', () => {
+  it('is not caused by learners', () => {
     const net = new Network({
       members: ['a', 'b', 'c', 'd', 'e'],
       membership: membershipOf(['a', 'b', 'c'], { learners: ['d', 'e'].map((id) => learnerOf(id)) }),
@@ -309,7 +309,7 @@ describe('a split vote', () => {
 });
 
 describe('a voter', () => {
-  it('of an even number is needed together with half of the others', () => {
+  it('cannot commit with only half of an even number of voters', () => {
     const net = led('a', 'b', 'c', 'd');
     net.isolate('a', 'b');
     net.propose('a', 'x');
@@ -331,7 +331,7 @@ describe('a voter', () => {
     expect(committed(net, 'b')).toBe('a b + c');
   });
 
-  it('does not answer twice for both halves', () => {
+  it('is counted only once', () => {
     const core = coreWith([], {}, { voters: ['a', 'b', 'c'] });
     while (core.role === 'follower') core.tick();
     drain(core);

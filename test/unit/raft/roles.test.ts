@@ -8,7 +8,7 @@ const preVote = { kind: 'vote-request', preVote: true, lastIndex: 9, lastTerm: 1
 const heartbeat = { kind: 'heartbeat', commit: 0, round: 0 } as const;
 
 describe('pre-vote', () => {
-  it('never raises the term by being asked or granted, only by a refusal of a higher term', () => {
+  it('raises the term only on a rejection with a higher term', () => {
     const core = coreWith();
     core.step({ ...preVote, ...fromB, term: 8 });
     expect(drain(core)).toMatchObject([{ kind: 'vote-reply', granted: true, term: 8 }]);
@@ -18,14 +18,14 @@ describe('pre-vote', () => {
     expect(core.term).toBe(8);
   });
 
-  it('is granted to several in the same term, for it promises nothing', () => {
+  it('may be granted to several candidates in one term', () => {
     const core = coreWith();
     core.step({ ...preVote, ...fromB, term: 2 });
     core.step({ ...preVote, ...fromC, term: 2 });
     expect(drain(core)).toMatchObject([{ granted: true }, { granted: true }]);
   });
 
-  it('is refused, and a vote not answered, while a live leader is heard', () => {
+  it('is rejected, and a real vote request ignored, while the leader is alive', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     drain(core);
@@ -46,7 +46,7 @@ describe('pre-vote', () => {
     expect(drain(core)).toMatchObject([{ granted: true, term: 2 }]);
   });
 
-  it('ends at once when a majority refuses', () => {
+  it('ends at once when a majority rejects', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     core.step({ kind: 'vote-reply', ...fromB, term: 0, preVote: true, granted: false });
@@ -55,7 +55,7 @@ describe('pre-vote', () => {
     expect([core.role, core.term]).toEqual(['follower', 0]);
   });
 
-  it('counts no grant of another term, and no real vote for it', () => {
+  it('ignores grants for another term, and real votes', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     core.step({ kind: 'vote-reply', ...fromB, term: 5, preVote: true, granted: true });
@@ -87,8 +87,8 @@ describe('a member whose term went ahead', () => {
   });
 });
 
-describe('check of the quorum', () => {
-  it('lets a leader go on while a majority is heard, and ends it after the shortest timeout without one', () => {
+describe('the quorum check', () => {
+  it('makes a leader step down after the minimum election timeout without a majority', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -100,7 +100,7 @@ describe('check of the quorum', () => {
     expect([core.role, core.leader, core.term]).toEqual(['follower', '', 1]);
   });
 
-  it('says of each peer whether it was heard lately', () => {
+  it('reports whether each peer was recently active', () => {
     const core = coreWith();
     makeLeader(core);
     for (let tick = 0; tick < 9; tick++) core.tick();
@@ -128,12 +128,12 @@ describe('check of the quorum', () => {
       { membership: membershipOf(['a'], { outgoing: ['a', 'b'].map(recordOf) }) },
     ],
     ['that learns from the sole voter', { membership: membershipOf(['b'], { learners: [learnerOf('a')] }) }],
-  ])('elects no member at its start %s', (_which, initial) => {
+  ])('does not elect a member at startup %s', (_which, initial) => {
     const core = coreWith([], initial, { voters: ['a'] });
     expect([core.role, core.term, core.ready().persist]).toEqual(['follower', 0, undefined]);
   });
 
-  it('lets a member of several voters wait for its timeout', () => {
+  it('waits for the election timeout if there are several voters', () => {
     const core = coreWith();
     for (let tick = 0; tick < 9; tick++) core.tick();
     expect(core.role).toBe('follower');
@@ -153,8 +153,8 @@ describe('check of the quorum', () => {
   });
 });
 
-describe('eligibility', () => {
-  it('makes a leader step down and refuse proposals, and keeps log and vote', () => {
+describe('an ineligible member', () => {
+  it('steps down and rejects proposals, but keeps its log and vote', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -163,7 +163,7 @@ describe('eligibility', () => {
     expect(core.propose(bytesOf('x'))).toEqual({ accepted: false, reason: 'ineligible' });
   });
 
-  it('makes a leader hand over, so that nobody waits for a timeout', () => {
+  it('transfers leadership without an election timeout', () => {
     const net = new Network();
     net.elect('a');
     net.run(2);
@@ -173,7 +173,7 @@ describe('eligibility', () => {
     expect([net.leader?.id, net.member('b').raft.term]).toEqual(['b', 2]);
   });
 
-  it('does not campaign before it is given back, but votes and follows', () => {
+  it('votes and follows, but does not campaign until it is eligible again', () => {
     const core = coreWith();
     core.setEligible(false);
     for (let tick = 0; tick < 100; tick++) core.tick();
@@ -189,7 +189,7 @@ describe('eligibility', () => {
     expect(core.role).toBe('pre-candidate');
   });
 
-  it('is lent to the one member with the last entries, until another has them', () => {
+  it('leads if only it has the latest entries, until another member has them', () => {
     const net = new Network();
     net.elect('a');
     net.run(2);
@@ -206,7 +206,7 @@ describe('eligibility', () => {
     expect(net.member('b').raft.status()).toMatchObject({ role: 'follower', leader: 'c', eligible: false });
   });
 
-  it('ends a campaign', () => {
+  it('abandons its campaign', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     core.setEligible(false);
@@ -216,7 +216,7 @@ describe('eligibility', () => {
 });
 
 describe('a follower', () => {
-  it('believes a heartbeat about commit only as far as it has compared logs with that leader', () => {
+  it('caps the commit index of a heartbeat at the index verified with that leader', () => {
     const core = coreWith([1, 1, 1]);
     core.step({ ...heartbeat, ...fromB, term: 2, commit: 3 });
     expect(core.commit).toBe(0);
@@ -237,7 +237,7 @@ describe('a follower', () => {
 });
 
 describe('a leader', () => {
-  it('tells a follower no more of the commit in a heartbeat than it surely holds', () => {
+  it('caps the commit index in a heartbeat at the match index of the follower', () => {
     const core = coreWith([1, 1, 1]);
     makeLeader(core);
     drain(core);

@@ -3,10 +3,10 @@ import { runSchedule, type ScheduleResult } from './schedule.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
 const count = cases(250);
-/** So many changes of members are committed. */
+/** The number of membership changes to commit. */
 const changes = cases(250);
 const eventsPerSchedule = 1500;
-/** Longer, since a member that was removed never comes back, and most only change places. */
+/** These schedules are longer, since removed members never return and most changes only swap roles. */
 const eventsPerMembershipSchedule = 6000;
 const toldEvery = 500;
 
@@ -41,7 +41,7 @@ function repeatable(seed: number, run: () => ScheduleResult): ScheduleResult {
 }
 
 describe('random schedules of a cluster', () => {
-  it(`keep the promises of Raft (seeds ${firstSeed} to ${firstSeed + count - 1})`, { timeout: 36_000_000 }, () => {
+  it(`preserve Raft safety (seeds ${firstSeed} to ${firstSeed + count - 1})`, { timeout: 36_000_000 }, () => {
     const totals = { ...nothing };
     for (let seed = firstSeed; seed < firstSeed + count; seed++) {
       const result = repeatable(seed, () => runSchedule(seed, eventsPerSchedule));
@@ -65,11 +65,11 @@ describe('random schedules of a cluster', () => {
     expect(Math.min(totals.changes, totals.reads)).toBeGreaterThanOrEqual(Math.floor(count / 4));
   });
 
-  it(`keep them through ${changes} changes of members`, { timeout: 36_000_000 }, () => {
+  it(`preserve Raft safety through ${changes} membership changes`, { timeout: 36_000_000 }, () => {
     const totals = { ...nothing };
     let schedules = 0;
     for (; totals.changes < changes; schedules++) {
-      // None that commits nothing goes on for ever.
+      // Fail instead of looping forever if no changes commit.
       expect(totals.changes).toBeGreaterThanOrEqual(Math.floor(schedules / 10));
       const seed = firstSeed + schedules;
       const result = repeatable(seed, () => runSchedule(seed, eventsPerMembershipSchedule, 'membership'));

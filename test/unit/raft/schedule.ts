@@ -36,9 +36,9 @@ interface Weights {
 }
 
 /**
- * One random life of a cluster, decided by the seed alone: ticks of uneven clocks, messages delayed, reordered, lost
- * and repeated, slow disks, crashes that forget what was not written, cuts, compaction and snapshots. Throws when a
- * checker sees a promise broken, or when the cluster does not recover once the faults have ended.
+ * One random run of a cluster, determined by the seed: uneven clocks; delayed, reordered, lost and duplicated messages;
+ * slow disks; crashes that lose unwritten data; partitions; compaction and snapshots. Throws if a checker finds a
+ * violation, or if the cluster does not recover once the faults end.
  */
 export function runSchedule(seed: number, events: number, focus: Focus = 'anything'): ScheduleResult {
   return new Schedule(seed, focus).run(events);
@@ -50,7 +50,7 @@ export function runSchedule(seed: number, events: number, focus: Focus = 'anythi
  */
 export type Focus = 'anything' | 'membership' | 'joint-reads';
 
-/** Few enough faults that most of what is ordered is carried out, and ticks enough to elect anew behind each. */
+/** Few enough faults that most changes complete, and enough ticks for an election after each. */
 const busyWithMembership = {
   tick: 150,
   propose: 10,
@@ -82,12 +82,12 @@ class Schedule {
     this.#focus = focus;
     const count = [1, 2, 3, 3, 3, 5][this.#below(6)] ?? 3;
     this.#inOrder = this.#below(2) === 0;
-    // Small bounds, so that windows fill and logs are compacted within a short life.
+    // Small limits, so that windows fill and logs are compacted within a short run.
     const settings = {
       inflightMessagesMax: 1 + this.#below(4),
       inflightBytesMax: 20 + this.#below(100),
       appendBytesMax: 1 + this.#below(40),
-      // By the seed itself: it takes no draw from the rest.
+      // Derived from the seed, so that it does not consume a random number.
       newFollowerEntriesMax: 1 + (seed % 30),
       uncommittedBytesMax: 50 + this.#below(500),
       applyBytesMax: 1 + this.#below(40),
@@ -105,7 +105,7 @@ class Schedule {
       unreachable: this.#below(10),
       compact: this.#below(30),
       partition: this.#below(8),
-      // One life in four has a fixed membership.
+      // One run in four has a fixed membership.
       change: this.#below(4) === 0 ? 0 : 10 + this.#below(60),
       transfer: this.#below(25),
       suspect: this.#below(12),
@@ -171,7 +171,7 @@ class Schedule {
     if (this.#below(3) > 0) this.#net.collect();
   }
 
-  /** Some of the others hear of it from their transport, before the first message does. */
+  /** Restarts a member. Some peers learn of that from their transport before its first message. */
   #restart(member: Member): void {
     this.#net.restart(member.id);
     for (const { core, id } of this.#net.members) {
@@ -181,7 +181,7 @@ class Schedule {
 
   #propose(member: Member): void {
     this.#proposed += 1;
-    // The leader most of the time; anybody now and then, who must refuse or be an outdated leader.
+    // Usually the leader; occasionally any member, which must reject the proposal or be a stale leader.
     const target = this.#below(4) > 0 ? (this.#net.leader ?? member) : member;
     target.raft.propose(bytesOf(`${this.#proposed}`.padEnd(1 + this.#below(30), '.')));
   }
@@ -226,7 +226,7 @@ class Schedule {
     const free = names.filter((name) => !removedIds.includes(name) && !holds([...voters, ...learners], name));
     const one = (records: readonly { readonly id: MemberId }[]): MemberId =>
       records.length === 0 ? this.#pick(names) : this.#pick(records).id;
-    // Mostly what can be done, now and then anything.
+    // Mostly valid changes, occasionally arbitrary ones.
     const id = this.#pick(names);
     if (this.#below(4) > 0) {
       if (free.length > 0 && this.#below(3) === 0) {
@@ -276,7 +276,7 @@ class Schedule {
   #compact(member: Member): void {
     const { base, applied, durableIndex } = member.raft.status();
     const limit = Math.min(applied, durableIndex);
-    // Core and disk must agree on the base, so a snapshot must not be under way.
+    // Core and disk must agree on the base, so a snapshot must not be in flight.
     if (limit <= base.index || member.disk.base.index !== base.index) return;
     const index = base.index + 1 + this.#below(limit - base.index);
     // One that joined may not know yet who belonged to the cluster then.

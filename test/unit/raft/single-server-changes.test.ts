@@ -19,7 +19,7 @@ function fourAndTwo(): Network {
   return net;
 }
 
-/** After everything is healed all agree on what one of them leads. */
+/** Heals the network and expects all members to agree on the leader and state. */
 function expectOneCluster(net: Network): void {
   net.heal();
   net.run(80);
@@ -54,7 +54,7 @@ describe('two leaders that change the membership one after the other', () => {
     expect(membershipText(net.checkers.membership)).toBe('a b c d f + e');
   });
 
-  it('remove and remove: the first, of which nobody heard, is undone', () => {
+  it('remove and remove: the first, which was never replicated, is undone', () => {
     const net = fourAndTwo();
     net.isolate('a');
     net.change('a', [remove('d')]);
@@ -91,7 +91,7 @@ describe('two leaders that change the membership one after the other', () => {
     expect(membershipText(net.checkers.membership)).toBe('b c d + e f - a');
   });
 
-  it('the mended rule: a leader of a new term takes no change before it has committed in it', () => {
+  it('the fix: a new leader accepts no change before it has committed an entry of its term', () => {
     const net = fourAndTwo();
     net.isolate('a');
     net.change('a', [remove('d')]);
@@ -105,7 +105,7 @@ describe('two leaders that change the membership one after the other', () => {
     expect(net.change('b', [add('g')])).toMatchObject({ outcome: 'refused', reason: 'own-term-uncommitted' });
   });
 
-  it('a leader that comes back to an unfinished change of its own cannot commit it beside another', () => {
+  it('a returning leader cannot commit its unfinished change alongside another', () => {
     const net = fourAndTwo();
     // a's change reaches b, which does not answer in time.
     net.change('a', [promote('e'), promote('f'), remove('c'), remove('d')]);

@@ -45,7 +45,7 @@ export function appendFrom(term: number, prev: LogBase, entries: readonly Entry[
   return { kind: 'append', ...fromB, term, prevIndex, prevTerm, prevHash, entries, commit };
 }
 
-/** Takes what is ready until nothing is, writing each step at once, and returns the messages. */
+/** Processes Ready batches until none is left, persisting each at once, and returns the messages. */
 export function drain(core: RaftCore): Message[] {
   const messages: Message[] = [];
   while (core.hasReady()) {
@@ -68,7 +68,7 @@ export function makeLeader(core: RaftCore): void {
   if (core.role !== 'leader') throw new Error(`a is ${core.role}`);
 }
 
-/** As `servingLeader`, of five voters: with one peer it is no quorum. */
+/** Like `servingLeader`, with five voters, so that the leader and one peer are not a quorum. */
 export function leaderOfFive(config: Partial<RaftConfig> = {}): RaftCore {
   const core = coreWith([], {}, { ...config, voters: ['a', 'b', 'c', 'd', 'e'] });
   while (core.role === 'follower') core.tick();

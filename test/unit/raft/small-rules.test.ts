@@ -22,14 +22,13 @@ import {
   servingLeader,
 } from './single.ts';
 
-// Rules that a small change of the core would break without any other test noticing: each of these was found by making
-// that change.
+// Each test here kills a mutant of the core that all other tests missed.
 
 const heartbeat = { kind: 'heartbeat', commit: 0, round: 0 } as const;
 const contextOf = (member: string, counter: number): ReadContext => ({ member, boot: 1, counter });
 
 describe('the defaults', () => {
-  it('are those that are written beside them', () => {
+  it('match the documented values', () => {
     expect(raftDefaults).toEqual({
       heartbeatTicks: 2,
       electionTicksMin: 10,
@@ -48,22 +47,22 @@ describe('the defaults', () => {
 });
 
 describe('a window', () => {
-  it('has room for something on both counts', () => {
+  it('needs positive message and byte limits', () => {
     expect(() => new Inflights(0, 1)).toThrow(InvariantError);
     expect(() => new Inflights(1, 0)).toThrow(InvariantError);
     expect(new Inflights(1, 1).full).toBe(false);
   });
 });
 
-describe('bounds of one', () => {
-  it('are the least for reads that wait', () => {
+describe('the limit on pending reads', () => {
+  it('must be at least 1', () => {
     expect(() => new ReadForwards(0)).toThrow(InvariantError);
     expect(new ReadForwards(1).size).toBe(0);
   });
 });
 
-describe('a report of what is durable', () => {
-  it('may cover nothing, and never less', () => {
+describe('a durability report', () => {
+  it('may have sequence 0, but not a negative one', () => {
     const durability = new Durability(3);
     durability.report(0);
     expect(durability.durableIndex).toBe(3);
@@ -72,7 +71,7 @@ describe('a report of what is durable', () => {
 });
 
 describe('a candidate', () => {
-  it('takes what the leader of its own term sends, and does not only follow it', () => {
+  it('processes the message that makes it follow the leader of its term', () => {
     const core = coreWith();
     while (core.role === 'follower') core.tick();
     drain(core);
@@ -86,7 +85,7 @@ describe('a candidate', () => {
 });
 
 describe('a follower', () => {
-  it('counts nothing as dropped where it refuses the reads of a peer', () => {
+  it('does not count a rejected ReadIndex request as dropped', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     drain(core);
@@ -98,7 +97,7 @@ describe('a follower', () => {
 });
 
 describe('a member whose term rises', () => {
-  it('still sends what it said before and what waits for no disk', () => {
+  it('still sends queued messages that are not waiting for the disk', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     drain(core);
@@ -122,7 +121,7 @@ describe('a leader', () => {
     expect(answers).toMatchObject([{ to: 'b', index: 1, contexts }]);
   });
 
-  it('asks at once where a follower stands when messages to it were lost', () => {
+  it('probes a follower immediately after message loss', () => {
     const core = servingLeader();
     core.propose(bytesOf('x'));
     expect(drain(core)).toMatchObject([{ kind: 'append', to: 'b', entries: [{ index: 2 }] }]);
@@ -130,14 +129,14 @@ describe('a leader', () => {
     expect(drain(core)).toMatchObject([{ kind: 'append', to: 'b', prevIndex: 1, entries: [{ index: 2 }] }]);
   });
 
-  it('sends a follower all that its window has room for at once, in appends of the size that is allowed', () => {
+  it('fills the window of a follower at once, with appends within the size limit', () => {
     const core = servingLeader({ appendBytesMax: 1 });
     for (const text of ['x', 'y', 'z']) core.propose(bytesOf(text));
     const appends = core.ready().messages.filter((message) => message.kind === 'append' && message.to === 'b');
     expect(appends).toMatchObject([{ prevIndex: 1 }, { prevIndex: 2 }, { prevIndex: 3 }]);
   });
 
-  it('stays one for as long as a majority acknowledges entries, be it nothing else', () => {
+  it('passes the quorum check on append responses alone', () => {
     const core = servingLeader();
     for (let tick = 0; tick < 3 * raftDefaults.electionTicksMax; tick++) {
       core.tick();
@@ -147,7 +146,7 @@ describe('a leader', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('hears strangers that start again', () => {
+  it('tolerates a restart of a non-member', () => {
     const core = servingLeader();
     const request = { kind: 'vote-request', ...fromB, term: 1, preVote: true, lastIndex: 0, lastTerm: 0 } as const;
     core.step({ ...request, from: 'x' });
@@ -155,7 +154,7 @@ describe('a leader', () => {
     expect(core.role).toBe('leader');
   });
 
-  it('leaves a joint state as soon as its own disk is the last that it waited for', () => {
+  it('leaves a joint state as soon as its own disk write completes the commit', () => {
     const core = servingLeader({ voters: ['a', 'b'] });
     expect(core.proposeMembershipChange([remove('b')], { force: true })).toMatchObject({
       outcome: 'accepted',
@@ -168,7 +167,7 @@ describe('a leader', () => {
     expect([core.status().commit, core.lastIndex]).toEqual([2, 3]);
   });
 
-  it('goes on handing over while a joint state is left', () => {
+  it('continues a leadership transfer while leaving a joint state', () => {
     const membership = membershipOf(['a', 'b', 'c'], { learners: [learnerOf('d')] });
     const net = new Network({ members: ['a', 'b', 'c', 'd'], membership });
     net.elect('a');
@@ -184,7 +183,7 @@ describe('a leader', () => {
     expect(net.leader?.id).toBe('c');
   });
 
-  it('that has handed over knows it by the first word of the next one', () => {
+  it('completes a transfer at the first message from the new leader', () => {
     const core = servingLeader();
     core.transferLeadership('b');
     core.step({ kind: 'vote-request', ...fromB, term: 2, preVote: false, lastIndex: 1, lastTerm: 1, transfer: true });
@@ -194,7 +193,7 @@ describe('a leader', () => {
     expect([core.leader, core.status().transfer]).toEqual(['b', undefined]);
   });
 
-  it('goes on behind a snapshot that has arrived, and from the begin where it has not', () => {
+  it('resumes after an installed snapshot, or from the start if it failed', () => {
     const { index, term, hash } = entriesOf([1, 1, 1, 1, 1])[4] ?? emptyBase;
     const base = { index, term, hash };
     const hardState = { term: 1, vote: '' };
@@ -211,7 +210,7 @@ describe('a leader', () => {
 });
 
 describe('the status', () => {
-  it('counts the reads that wait here, whoever leads', () => {
+  it('counts pending reads on a follower too', () => {
     const core = coreWith();
     core.step({ ...heartbeat, ...fromB, term: 1 });
     core.readIndex(contextOf('a', 0));

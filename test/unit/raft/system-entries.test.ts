@@ -22,8 +22,8 @@ const full = membershipOf(['a', 'e'], {
   removedIds: ['x', 'y'],
 });
 
-describe('the entry of a membership', () => {
-  it('is written as it was when the format was fixed', () => {
+describe('a membership entry', () => {
+  it('has a stable encoding', () => {
     const one = membershipOf(['a'], { learners: [learnerOf('b', true)], removedIds: ['x'] });
     const id = (text: string): string => Buffer.from(text).toString('hex');
     const directory = (text: string): string => id(text.padEnd(16, '-'));
@@ -40,11 +40,11 @@ describe('the entry of a membership', () => {
     );
   });
 
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     expect(decodeMembership(encodeMembership(full))).toEqual(full);
   });
 
-  it('says who has ordered it, behind what it said before', () => {
+  it('appends the cause after the original fields', () => {
     const cause = { actor: 'anonymous', origin: '10.0.0.7:50000', reason: 'déjà vu' };
     const bytes = encodeMembership(full, cause);
     expect(decodeMembershipEntry(bytes)).toEqual({ membership: full, cause });
@@ -57,7 +57,7 @@ describe('the entry of a membership', () => {
     expect(() => encodeMembership(full, { ...long, reason: `${long.reason}x` })).toThrow(/text of 257 bytes/);
   });
 
-  it('cannot be taken for a batch of commands or an opening entry', () => {
+  it('is distinguishable from a command batch and a no-op', () => {
     expect(isMembershipData(encodeMembership(full))).toBe(true);
     expect(isSystemData(encodeMembership(full))).toBe(true);
     expect(isFeatureLevelData(encodeMembership(full))).toBe(false);
@@ -67,7 +67,7 @@ describe('the entry of a membership', () => {
     }
   });
 
-  it('halts on every byte more or less', () => {
+  it('is rejected if truncated or followed by extra bytes', () => {
     const bytes = encodeMembership(full);
     for (let length = 0; length < bytes.length; length++) {
       expect(() => decodeMembership(bytes.slice(0, length))).toThrow(InvariantError);
@@ -75,7 +75,7 @@ describe('the entry of a membership', () => {
     expect(() => decodeMembership(Uint8Array.of(...bytes, 0))).toThrow(/1 bytes left over/);
   });
 
-  it('halts on another tag, format or flag', () => {
+  it('is rejected with an unknown tag, format or flag', () => {
     const bytes = encodeMembership(membershipOf(['a'], { learners: [learnerOf('b')] }));
     const with_ = (at: number, value: number): Uint8Array => bytes.with(at, value);
     expect(() => decodeMembership(with_(0, 0xf1))).toThrow(/tag 241/);
@@ -84,7 +84,7 @@ describe('the entry of a membership', () => {
     expect(() => decodeMembership(with_(2, 32))).toThrow(/32 elements/);
   });
 
-  it('halts on what cannot be a membership, and writes none', () => {
+  it('cannot encode or decode an invalid membership', () => {
     expect(() => encodeMembership({ ...full, removedIds: ['a'] })).toThrow(InvariantError);
     expect(() => decodeMembership(encodeMembership(noMembership))).toThrow(/no voter/);
     const bytes = encodeMembership(membershipOf(['a', 'b']));
@@ -107,24 +107,24 @@ describe('the entry of a membership', () => {
   });
 });
 
-describe('the entry of a feature level', () => {
-  it.each([1, 2, 300, featureLevelMax])('comes back as it was: %d', (level) => {
+describe('a feature level entry', () => {
+  it.each([1, 2, 300, featureLevelMax])('round-trips level %d', (level) => {
     const data = encodeFeatureLevel(level);
     expect(isFeatureLevelData(data)).toBe(true);
     expect(isMembershipData(data)).toBe(false);
     expect(decodeFeatureLevel(data)).toBe(level);
   });
 
-  it('is written as it was when the format was fixed', () => {
+  it('has a stable encoding', () => {
     expect([...encodeFeatureLevel(1)]).toEqual([0xf1, 1]);
   });
 
-  it.each([0, -1, 1.5, featureLevelMax + 1])('is never %d', (level) => {
+  it.each([0, -1, 1.5, featureLevelMax + 1])('cannot encode level %d', (level) => {
     expect(() => encodeFeatureLevel(level)).toThrow(InvariantError);
   });
 
   it.each([[[]], [[0xf1]], [[0xf1, 0]], [[0xf1, 1, 0]], [[0xf0, 1]], [[0xf1, 0xff, 0xff, 0x7f]]])(
-    'halts on %j',
+    'cannot be decoded from %j',
     (bytes) => {
       expect(() => decodeFeatureLevel(Uint8Array.from(bytes))).toThrow(InvariantError);
     },

@@ -15,8 +15,8 @@ function led(): Network {
 const ends = (net: Network, id: string): string[] =>
   net.member(id).transfersEnded.map(({ to, outcome }) => `${to} ${outcome}`);
 
-describe('handing over leadership', () => {
-  it('makes the other the leader within one exchange, without a tick', () => {
+describe('a leadership transfer', () => {
+  it('elects the target in one exchange, without a tick', () => {
     const net = led();
     expect(net.member('a').raft.transferLeadership('b')).toEqual({ accepted: true });
     net.settle();
@@ -28,7 +28,7 @@ describe('handing over leadership', () => {
     expect(net.member('a').state).toEqual(['x']);
   });
 
-  it('tells the other to campaign at once when it holds everything', () => {
+  it('sends TimeoutNow at once if the target is up to date', () => {
     const net = led();
     net.member('a').raft.transferLeadership('b');
     net.collect();
@@ -36,7 +36,7 @@ describe('handing over leadership', () => {
     expect(net.member('a').raft.status().transfer).toEqual({ to: 'b', sinceTick: expect.any(Number) });
   });
 
-  it('lets the other campaign without a pre-vote, by requests that say who asked', () => {
+  it('makes the target skip the pre-vote and flag its vote requests', () => {
     const net = led();
     net.member('a').raft.transferLeadership('b');
     net.deliverOne(({ kind }) => kind === 'timeout-now');
@@ -47,7 +47,7 @@ describe('handing over leadership', () => {
     ]);
   });
 
-  it('brings a slow one up to date first', () => {
+  it('lets a lagging target catch up first', () => {
     const net = led();
     net.isolate('b');
     for (const text of ['x', 'y', 'z']) net.propose('a', text);
@@ -61,7 +61,7 @@ describe('handing over leadership', () => {
     expect(ends(net, 'a')).toEqual(['b transferred']);
   });
 
-  it('tells the other to campaign right behind the entries that are on their way', () => {
+  it('sends TimeoutNow right after the entries in flight', () => {
     const net = led();
     net.propose('a', 'x');
     net.member('a').raft.transferLeadership('b');
@@ -72,7 +72,7 @@ describe('handing over leadership', () => {
     expect([net.leader?.id, net.member('c').state]).toEqual(['b', ['x']]);
   });
 
-  it('says it again with each heartbeat, since it may be lost', () => {
+  it('resends TimeoutNow with each heartbeat', () => {
     const net = led();
     net.member('a').raft.transferLeadership('b');
     expect(net.lose(({ kind }) => kind === 'timeout-now')).toBe(1);
@@ -80,7 +80,7 @@ describe('handing over leadership', () => {
     expect(net.leader?.id).toBe('b');
   });
 
-  it('refuses commands and changes meanwhile', () => {
+  it('rejects commands and changes meanwhile', () => {
     const net = led();
     net.isolate('b');
     net.member('a').raft.transferLeadership('b');
@@ -88,7 +88,7 @@ describe('handing over leadership', () => {
     expect(net.change('a', [remove('c')])).toEqual({ outcome: 'refused', reason: 'transferring', ids: [] });
   });
 
-  it('goes on confirming reads meanwhile', () => {
+  it('continues confirming reads meanwhile', () => {
     const net = led();
     net.isolate('b');
     net.member('a').raft.transferLeadership('b');
@@ -98,7 +98,7 @@ describe('handing over leadership', () => {
     expect(net.member('a').confirmed).toEqual([{ context, index: 1 }]);
   });
 
-  it('gives up after one election timeout and takes commands again', () => {
+  it('times out after one election timeout, and commands are accepted again', () => {
     const net = led();
     net.isolate('b');
     net.member('a').raft.transferLeadership('b');
@@ -111,18 +111,18 @@ describe('handing over leadership', () => {
     expect([net.leader?.id, net.member('c').state]).toEqual(['a', ['x']]);
   });
 
-  it('does nothing when it is asked again for the same member', () => {
+  it('ignores a repeated request for the same target', () => {
     const net = led();
     net.isolate('b');
     net.member('a').raft.transferLeadership('b');
     net.run(5);
     expect(net.member('a').raft.transferLeadership('b')).toEqual({ accepted: true });
     net.run(5);
-    // The time counts from the first.
+    // The timeout counts from the first request.
     expect(ends(net, 'a')).toEqual(['b timed-out']);
   });
 
-  it('turns to another member when it is asked to', () => {
+  it('is superseded by a request for another target', () => {
     const net = led();
     net.isolate('b');
     net.member('a').raft.transferLeadership('b');
@@ -141,7 +141,7 @@ describe('handing over leadership', () => {
     expect(led().member(from).raft.transferLeadership(to)).toEqual({ accepted: false, reason });
   });
 
-  it('is refused to a learner, and to who is about to lose its vote', () => {
+  it('is rejected for a learner or an outgoing voter', () => {
     const learner = coreWith([], { membership: membershipOf(['a', 'b', 'c'], { learners: [learnerOf('d')] }) });
     makeLeader(learner);
     expect(learner.transferLeadership('d')).toEqual({ accepted: false, reason: 'not-voter' });
@@ -167,7 +167,7 @@ describe('handing over leadership', () => {
     expect(ends(net, 'a')[0]).toMatch(/^b (timed-out|other-leader)$/);
   });
 
-  it('tells that another was elected', () => {
+  it('reports other-leader if a third member is elected', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -176,7 +176,7 @@ describe('handing over leadership', () => {
     expect(core.ready().transfersEnded).toEqual([{ to: 'b', outcome: 'other-leader' }]);
   });
 
-  it('tells it also when this member is elected again', () => {
+  it('reports other-leader if this member is re-elected', () => {
     const core = coreWith();
     makeLeader(core);
     drain(core);
@@ -192,7 +192,7 @@ describe('handing over leadership', () => {
     expect(core.ready().transfersEnded).toEqual([{ to: 'b', outcome: 'timed-out' }]);
   });
 
-  it('ends when the other loses its vote by a change that is under way', () => {
+  it('is rejected if a change in progress demotes the target', () => {
     const net = led();
     net.isolate('c');
     net.change('a', [demote('c')]);
@@ -202,7 +202,7 @@ describe('handing over leadership', () => {
     expect(inForce(net, 'a')).toBe('a b + c');
   });
 
-  it('is kept from one that has not synced what it holds', () => {
+  it('waits until the target has synced its log', () => {
     const net = led();
     net.member('b').writesAtOnce = false;
     net.propose('a', 'x');
@@ -216,7 +216,7 @@ describe('handing over leadership', () => {
     expect(net.leader?.id).toBe('b');
   });
 
-  it('does not bring one to lead that may not', () => {
+  it('times out if the target is ineligible', () => {
     const net = led();
     net.member('b').raft.setEligible(false);
     net.member('a').raft.transferLeadership('b');
@@ -224,7 +224,7 @@ describe('handing over leadership', () => {
     expect([net.leader?.id, ends(net, 'a')]).toEqual(['a', ['b timed-out']]);
   });
 
-  it('turns to another one next where the first has let its time pass', () => {
+  it('prefers another successor after a timeout', () => {
     const net = led();
     net.member('b').raft.setEligible(false);
     expect(net.member('a').raft.status().successor).toBe('b');
@@ -236,11 +236,11 @@ describe('handing over leadership', () => {
     expect(net.member('a').raft.status().successor).toBe('b');
     net.restart('c');
     net.run(100);
-    // Long ago: nothing is held against it any more.
+    // The penalty has expired.
     expect(net.member('a').raft.status().successor).toBe('b');
   });
 
-  it('leaves nobody without a leader where the other hears of it late, and deposes who has more', () => {
+  it('re-elects the old leader if a delayed TimeoutNow makes a stale target depose it', () => {
     const net = led();
     net.member('a').raft.transferLeadership('b');
     net.collect();
@@ -257,7 +257,7 @@ describe('handing over leadership', () => {
     expect(net.member('c').state).toEqual(['x']);
   });
 
-  it('leaves the leader in office when the other has died of it', () => {
+  it('keeps the leader if the target crashes', () => {
     const net = led();
     net.member('a').raft.transferLeadership('b');
     net.crash('b');
@@ -265,7 +265,7 @@ describe('handing over leadership', () => {
     expect([net.leader?.id, ends(net, 'a')]).toEqual(['a', ['b timed-out']]);
   });
 
-  it('loses nothing that was committed, however often it is done', () => {
+  it('loses no committed entries when repeated', () => {
     const net = led();
     const order = ['b', 'c', 'a', 'c', 'b', 'a'];
     for (const to of order) {
@@ -281,11 +281,11 @@ describe('handing over leadership', () => {
   });
 });
 
-describe('a vote that the leader asked for', () => {
+describe('a vote for a leadership transfer', () => {
   const request = { kind: 'vote-request', ...fromC, term: 2, preVote: false, lastIndex: 1, lastTerm: 1 } as const;
   const heartbeat = { kind: 'heartbeat', ...fromB, term: 1, commit: 0, round: 0 } as const;
 
-  it('is given although a leader is heard', () => {
+  it('is granted even though the leader is alive', () => {
     const core = coreWith([1]);
     core.step(heartbeat);
     drain(core);
@@ -295,7 +295,7 @@ describe('a vote that the leader asked for', () => {
     expect(drain(core)).toMatchObject([{ kind: 'vote-reply', term: 2, granted: true }]);
   });
 
-  it('is refused to one whose log is behind', () => {
+  it('is denied to a candidate whose log is behind', () => {
     const core = coreWith([1, 1]);
     core.step(heartbeat);
     drain(core);
@@ -303,15 +303,15 @@ describe('a vote that the leader asked for', () => {
     expect(drain(core)).toMatchObject([{ kind: 'vote-reply', term: 2, granted: false }]);
   });
 
-  it('is still one vote a term', () => {
+  it('is still limited to one per term', () => {
     const core = coreWith([1], { hardState: { term: 2, vote: 'b' } });
     core.step({ ...request, transfer: true });
     expect(drain(core)).toMatchObject([{ granted: false }]);
   });
 });
 
-describe('the word to campaign', () => {
-  it('is taken from the leader of the present term alone', () => {
+describe('TimeoutNow', () => {
+  it('is accepted only from the leader of the current term', () => {
     const core = coreWith([1], { hardState: { term: 3, vote: '' } });
     core.step({ kind: 'timeout-now', ...fromB, term: 2, index: 0 });
     expect([core.role, core.status().dropped['stale-term']]).toEqual(['follower', 1]);
@@ -322,13 +322,13 @@ describe('the word to campaign', () => {
     expect([core.role, core.term]).toEqual(['candidate', 4]);
   });
 
-  it('of a later term makes that the present one first', () => {
+  it('from a later term makes the target adopt that term first', () => {
     const core = coreWith([1]);
     core.step({ kind: 'timeout-now', ...fromB, term: 5, index: 0 });
     expect([core.role, core.term]).toEqual(['candidate', 6]);
   });
 
-  it('ends a campaign of its own', () => {
+  it('cuts short a pre-vote in progress', () => {
     const core = coreWith([1]);
     while (core.role === 'follower') core.tick();
     expect(core.role).toBe('pre-candidate');
@@ -336,14 +336,14 @@ describe('the word to campaign', () => {
     expect([core.role, core.term]).toEqual(['candidate', 2]);
   });
 
-  it('is of no use to a leader', () => {
+  it('is dropped by a leader', () => {
     const core = coreWith();
     makeLeader(core);
     core.step({ kind: 'timeout-now', ...fromB, term: 1, index: 0 });
     expect([core.role, core.status().dropped['two-leaders']]).toEqual(['leader', 1]);
   });
 
-  it('is not said to who acknowledged less than what is committed', () => {
+  it('is not sent to a target behind the commit index', () => {
     const core = servingLeader();
     core.propose(Buffer.from('x'));
     drain(core);
@@ -363,11 +363,11 @@ describe('the word to campaign', () => {
     const word = (): unknown => drain(core).find(({ kind }) => kind === 'timeout-now');
     expect(word()).toBeUndefined();
     core.step(ackFromB(1, 1));
-    // Both halves hold the leader's first entry, and behind it the plain membership follows.
+    // Both halves have the leader's first entry, so the final membership is appended.
     expect([word(), core.lastIndex]).toMatchObject([{ index: 2 }, 2]);
   });
 
-  it('is said again to who has acknowledged all, since an entry may have been lost before it', () => {
+  it('is resent once the target has acknowledged all entries', () => {
     const core = servingLeader();
     core.propose(Buffer.from('x'));
     core.transferLeadership('b');

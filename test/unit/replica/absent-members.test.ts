@@ -10,8 +10,8 @@ function apart(cluster: MemoryCluster, id: string, how: 'cut' | 'heal'): void {
   }
 }
 
-describe('orders where members are missing', () => {
-  it('refuses a removal that would leave the dead to decide, however fresh their death', async () => {
+describe('admin operations while members are down', () => {
+  it('rejects a removal that would leave no live majority, even right after a crash', async () => {
     for (const isLeader of [true, false]) {
       const cluster = new MemoryCluster();
       const first = await started(cluster);
@@ -29,7 +29,7 @@ describe('orders where members are missing', () => {
     }
   });
 
-  it('promotes nobody who would leave no majority, forced or not', async () => {
+  it('rejects a promotion that would leave no live majority, even if forced', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.join('d', { learner: true });
@@ -44,7 +44,7 @@ describe('orders where members are missing', () => {
     expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
   });
 
-  it('hands leadership to nobody who is not there, and writes go on meanwhile', async () => {
+  it('does not transfer leadership to a dead member, and keeps accepting writes', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const [dead = '', third = ''] = othersOf(cluster, leader);
@@ -54,11 +54,11 @@ describe('orders where members are missing', () => {
     expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
     expect(cluster.clock.monotonicMs() - beganMs).toBeLessThan(100);
     expect(await order).toContain('TRANSFER_FAILED');
-    // Where nobody is named it goes to whoever is there.
+    // Without a target, leadership goes to a live member.
     expect(await cluster.outcome(cluster.replica(leader).admin.transferLeadership(''))).toBe(third);
   });
 
-  it('says that a member is removed only once that is committed', async () => {
+  it('reports a removal only once it is committed', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.join('d', { learner: true });
@@ -75,7 +75,7 @@ describe('orders where members are missing', () => {
 });
 
 describe('a member that was removed', () => {
-  it('lets nobody wait for what it cannot get any more', async () => {
+  it('fails pending calls that it can no longer complete', async () => {
     const cluster = new MemoryCluster({ ids: ['a', 'b', 'c', 'd'] });
     const leader = await started(cluster);
     const gone = followerOf(cluster, leader);
@@ -101,7 +101,7 @@ describe('a member that was removed', () => {
 });
 
 describe('a member that stops', () => {
-  it('answers a write that it had handed on', async () => {
+  it('fails a forwarded write with OUTCOME_UNKNOWN', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = followerOf(cluster, leader);

@@ -38,13 +38,13 @@ function connectedPeer(memberId: string): PeerStatus {
   return { memberId, address: `${memberId}:1`, connected: true, ...rest };
 }
 
-/** A leader whose core takes every change, and commits what the test says. */
+/** A leader whose core accepts every change, and commits when the test tells it to. */
 class Bench {
   readonly orders: AdminOrders;
   soft: SoftState = { role: 'leader', term: 1, leader: 'a', ownTermCommitted: true };
   asked: Uint8Array[] = [];
   readonly proposed: MembershipChange[] = [];
-  /** Who answers at an address that is asked. */
+  /** The response to `askForm`. */
   found: FormState | undefined;
   connected: string[] = [];
   /** Peers were heard at 1. */
@@ -99,7 +99,7 @@ async function told(promise: Promise<unknown>): Promise<string> {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe('AdminOrders', () => {
+describe('AdminOperations', () => {
   let bench: Bench;
 
   beforeEach(() => {
@@ -108,7 +108,7 @@ describe('AdminOrders', () => {
 
   const promote = (): Promise<unknown> => bench.orders.changeMembership({ kind: 'promote', memberId: 'd' }, true);
 
-  it('ends an order once what it led to is committed and not joint, and not before', async () => {
+  it('completes an operation only once its non-joint membership is committed', async () => {
     const order = told(promote());
     await settled();
     const joint: Membership = { ...three, voters: [...three.voters, record('d')], outgoing: three.voters };
@@ -124,7 +124,7 @@ describe('AdminOrders', () => {
     expect(bench.orders.voters).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('takes a replacement again that is under way', async () => {
+  it('accepts a retry of a replacement in progress', async () => {
     const inForce: Membership = { ...votersOnly(['a', 'b', 'd'].map(record)), outgoing: three.voters };
     bench.orders.known({ inForce, committed: three, committedIndex: 0, cause: undefined });
     const again = told(bench.orders.changeMembership({ kind: 'replace', memberId: 'c', by: 'd' }, false));
@@ -135,7 +135,7 @@ describe('AdminOrders', () => {
     expect(await again).toBe('done');
   });
 
-  it('lets so many wait at once, of whatever kind, and refuses the next', async () => {
+  it('limits pending operations of all kinds, and rejects the next', async () => {
     const waiting = Array.from({ length: ordersOpenMax - 1 }, () => told(promote()));
     waiting.push(told(bench.orders.transferLeadership('b')));
     // Not one of them has got as far as the core.
@@ -152,7 +152,7 @@ describe('AdminOrders', () => {
     expect(bench.changes).toHaveLength(ordersOpenMax);
   });
 
-  it('lets a member that has lost its directory take its own place, once nobody is heard there', async () => {
+  it('lets a member that lost its directory replace its former id once that is silent', async () => {
     const by = { id: 'b.0a0a0a0a', directoryId: '0a'.repeat(16), peerAddress: 'b:1' };
     bench.found = { ...formOf(by.id, 'joining'), directoryId: by.directoryId };
     const refused = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'former-answers' } };
@@ -180,13 +180,13 @@ describe('AdminOrders', () => {
     expect(bench.proposed).toEqual([{ kind: 'replace', id: 'b', by }]);
   });
 
-  it('records an address for whoever hands it on, and for nobody else', async () => {
+  it('records a forwarded address only for its sender', async () => {
     bench.orders.handle('b', encodeOrder({ kind: 'move', peerAddress: 'b:2' }), () => undefined);
     await settled();
     expect(bench.proposed).toEqual([{ kind: 'set-address', id: 'b', peerAddress: 'b:2' }]);
   });
 
-  it('tells the leader where it is itself, and again only after a while', async () => {
+  it('announces its own address to the leader, and waits before retrying', async () => {
     bench = new Bench('a:9');
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     bench.orders.known({ inForce: three, committed: three, committedIndex: 0, cause: undefined });
@@ -200,7 +200,7 @@ describe('AdminOrders', () => {
     expect(bench.asked).toHaveLength(2);
   });
 
-  it('says that the outcome is unknown at its deadline, and when another leads', async () => {
+  it('reports OUTCOME_UNKNOWN on timeout and on a leader change', async () => {
     const late = told(promote());
     await settled();
     for (let tick = 1; tick <= 39; tick++) bench.orders.tick(tick);
@@ -212,10 +212,10 @@ describe('AdminOrders', () => {
     expect(await lost).toBe('OUTCOME_UNKNOWN');
   });
 
-  it('refuses what would leave no majority that is there, by what is heard from now on', async () => {
+  it('rejects a change that would leave no live majority, counting only fresh responses', async () => {
     const removed = (): Promise<string> =>
       told(bench.orders.changeMembership({ kind: 'remove', memberId: 'b' }, false));
-    // Heard before the order, and not after it.
+    // The peers were heard before the request, but not after it.
     [bench.connected, bench.nowMs] = [['b', 'c'], 1];
     const refused = removed();
     await settled();
@@ -233,7 +233,7 @@ describe('AdminOrders', () => {
     expect(await taken).toBe('NOT_SERVING');
   });
 
-  it('asks nobody any more once it has lost the lead', async () => {
+  it('aborts liveness checks when it loses leadership', async () => {
     const orders = [
       bench.orders.changeMembership({ kind: 'remove', memberId: 'b' }, false),
       bench.orders.transferLeadership('b'),
@@ -244,7 +244,7 @@ describe('AdminOrders', () => {
     expect(await Promise.all(orders)).toEqual(['NOT_PROPOSED', 'NOT_PROPOSED']);
   });
 
-  it('asks at the address who is there, and takes nobody in who is not to be', async () => {
+  it('queries the member at the address, and rejects one that cannot join', async () => {
     const added = (): Promise<string> =>
       told(bench.orders.changeMembership({ kind: 'add', peerAddress: 'd:1', autoPromote: true }, false));
     expect(await added()).toBe('MEMBERSHIP_REFUSED');
@@ -259,7 +259,7 @@ describe('AdminOrders', () => {
     expect(bench.changes).toEqual(['add-learner']);
   });
 
-  it('records another address of a member only where it is not reached at the one that is recorded', async () => {
+  it('changes the address of a member only if the recorded one is unreachable', async () => {
     const added = (): Promise<string> =>
       told(bench.orders.changeMembership({ kind: 'add', peerAddress: 'elsewhere:1', autoPromote: true }, false));
     bench.found = formOf('b', 'formed');
@@ -272,7 +272,7 @@ describe('AdminOrders', () => {
     expect(bench.changes).toEqual(['set-address']);
   });
 
-  it('tells how a handover ended', async () => {
+  it('reports the outcome of a leadership transfer', async () => {
     bench.connected = ['b', 'c'];
     const done = told(bench.orders.transferLeadership('b'));
     const failed = told(bench.orders.transferLeadership('c'));
@@ -284,7 +284,7 @@ describe('AdminOrders', () => {
     expect([await done, await failed]).toEqual(['done', 'TRANSFER_FAILED']);
   });
 
-  it('does nothing for a peer that takes it for the leader', async () => {
+  it('rejects a forwarded operation on a follower', async () => {
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     const answers: ExecuteOutcome[] = [];
     bench.orders.handle('b', encodeOrder({ kind: 'transfer', to: 'b' }), (outcome) => answers.push(outcome));
@@ -292,7 +292,7 @@ describe('AdminOrders', () => {
     expect(answers).toMatchObject([{ ok: false, error: { reason: 'NOT_PROPOSED' } }]);
   });
 
-  it('hands an order to the leader', async () => {
+  it('forwards an operation to the leader', async () => {
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     promote().catch(() => undefined);
     await settled();
@@ -302,7 +302,7 @@ describe('AdminOrders', () => {
   });
 });
 
-describe('the form of orders between members', () => {
+describe('the codec of admin operations', () => {
   const orders: HandedOrder[] = [
     { kind: 'membership', order: { kind: 'add', peerAddress: 'd:1', autoPromote: false }, force: false },
     { kind: 'membership', order: { kind: 'remove', memberId: 'b' }, force: true },
@@ -311,7 +311,7 @@ describe('the form of orders between members', () => {
     { kind: 'move', peerAddress: 'a:2' },
   ];
 
-  it.each(orders)('keeps %j', (order) => {
+  it.each(orders)('round-trips %j', (order) => {
     expect(decodeOrder(encodeOrder(order))).toEqual(order);
   });
 
@@ -328,7 +328,7 @@ describe('the form of orders between members', () => {
     '{"kind":"membership","order":{"kind":"remove"},"force":true}',
     '{"kind":"membership","order":{"kind":"expel","memberId":"b"},"force":true}',
     '{"kind":"membership","order":{"kind":"remove","memberId":"b"},"force":"yes"}',
-  ])('takes no %s', (text) => {
+  ])('rejects %s', (text) => {
     expect(() => decodeOrder(Buffer.from(text))).toThrow(WireError);
     expect(() => decodeMembershipAnswer(Buffer.from(text))).toThrow(WireError);
   });

@@ -15,7 +15,7 @@ async function pass(clock: ManualClock): Promise<void> {
   }
 }
 
-it('goes on behind a state that was on its way when the member fenced itself', async () => {
+it('resumes after a snapshot that was already loading when the member was fenced', async () => {
   const clock = new ManualClock();
   const failures: unknown[] = [];
   const applied: number[] = [];
@@ -36,7 +36,7 @@ it('goes on behind a state that was on its way when the member fenced itself', a
   await pass(clock);
   apply.push([entry(2)]);
   expect(applied).toEqual([2]);
-  // The next time no state is coming.
+  // This time no snapshot is loading.
   apply.hold();
   apply.push([entry(3)]);
   await pass(clock);
@@ -44,7 +44,7 @@ it('goes on behind a state that was on its way when the member fenced itself', a
   expect(failures).toEqual([]);
 });
 
-it('applies for longer in a turn that other work has made long', () => {
+it('uses longer slices while the event loop is busy', () => {
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { monotonicMs: () => nowMs });
   let nextTurn = (): void => undefined;

@@ -1,7 +1,7 @@
 import { RollcallError } from '../../../src/base/errors.ts';
 import type { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
-/** Starts all members; resolves with who leads. */
+/** Starts all members; resolves with the leader. */
 export async function started(cluster: MemoryCluster): Promise<string> {
   await cluster.startAll();
   return cluster.leader();
@@ -19,7 +19,7 @@ export function followerOf(cluster: MemoryCluster, leader: string): string {
   return follower.id;
 }
 
-/** With what reason a call is refused, and which problem that names; 'no refusal' where it is not. */
+/** Returns the reason and problem of a rejected call, or 'no refusal' if it succeeds. */
 export async function refusalOf(cluster: MemoryCluster, call: Promise<unknown>): Promise<string> {
   try {
     await cluster.outcome(call);

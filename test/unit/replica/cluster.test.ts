@@ -6,7 +6,7 @@ import { othersOf, refusalOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 describe('a cluster of replicas', () => {
-  it('forms, elects, and takes writes on any member with the same result everywhere', async () => {
+  it('bootstraps, elects a leader, and replicates writes sent to any member', async () => {
     const cluster = new MemoryCluster();
     await started(cluster);
     const clusterIds = new Set(cluster.members.map(({ replica }) => replica?.status().clusterId));
@@ -29,7 +29,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('waits, by name, for an initial member that is silent, and forms once it answers', async () => {
+  it('names the unreachable initial member that it waits for, and bootstraps once that responds', async () => {
     const cluster = new MemoryCluster();
     await cluster.start('a');
     await cluster.start('b');
@@ -42,7 +42,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('says that a member is starting, and how much disk is free, while it reads its data', async () => {
+  it('reports the starting phase and free disk space while loading its data', async () => {
     const cluster = new MemoryCluster();
     await started(cluster);
     cluster.crash('a');
@@ -57,7 +57,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('lets a member read what was acknowledged anywhere before', async () => {
+  it('serves linearizable reads on every member', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (let i = 0; i < 20; i++) {
@@ -69,7 +69,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('goes on after the leader is gone, loses nothing acknowledged, and takes the old one back', async () => {
+  it('fails over without losing acknowledged writes, and lets the old leader return', async () => {
     const cluster = new MemoryCluster();
     const first = await started(cluster);
     await cluster.outcome(cluster.register(first, 'before'));
@@ -86,7 +86,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('survives the loss of power on all members at random moments, with what was acknowledged', async () => {
+  it('keeps acknowledged writes when all members lose power at random moments', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const cluster = new MemoryCluster({ seed });
       await started(cluster);
@@ -115,7 +115,7 @@ describe('a cluster of replicas', () => {
     }
   });
 
-  it('fails writes and reads within two election timeouts where there is no quorum, and never hangs', async () => {
+  it('fails writes and reads within two election timeouts if there is no quorum, and never hangs', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (const id of othersOf(cluster, leader)) cluster.crash(id);
@@ -131,7 +131,7 @@ describe('a cluster of replicas', () => {
     expect(await cluster.outcome(replica.renew([1]))).toEqual([{ leaseId: 1, status: 'unavailable', ttlMs: 0 }]);
   });
 
-  it('acknowledges nothing in a minority that still believes to lead, and drops what it could not commit', async () => {
+  it('acknowledges nothing on a partitioned leader, and discards its uncommitted entries', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (const id of othersOf(cluster, leader)) {
@@ -155,7 +155,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('brings a member that fell behind the kept log back by a snapshot, and tells its watchers', async () => {
+  it('catches up a member behind the compacted log by snapshot, and notifies its watchers', async () => {
     const cluster = new MemoryCluster({ logKeepBytes: 64 * 1024, segmentBytes: 256 * 1024 });
     const leader = await started(cluster);
     const behind = must(othersOf(cluster, leader)[0], 'a follower');
@@ -171,7 +171,7 @@ describe('a cluster of replicas', () => {
     expect(new Set(await cluster.hashes()).size).toBe(1);
     expect(cluster.replica(behind).state.counts().instances).toBe(300);
     expect(cluster.member(behind).replaced.length).toBeGreaterThan(1);
-    // It goes on from there, also over a restart.
+    // It continues from there, also over a restart.
     await cluster.outcome(cluster.register(behind, 'more'));
     await cluster.run(500);
     cluster.crash(behind);
@@ -182,7 +182,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('fences the member whose state differs from the majority, also where it leads', async () => {
+  it('fences the member whose state differs from the majority, even if it leads', async () => {
     let corrupt = '';
     const cluster = new MemoryCluster({ createState: (id) => new FlippedState(() => corrupt === id) });
     const leader = await started(cluster);
@@ -203,7 +203,7 @@ describe('a cluster of replicas', () => {
     expect(othersOf(cluster, leader).map((id) => cluster.replica(id).status().fenced)).toEqual([false, false]);
   });
 
-  it('stops the writes where no majority agrees on the state', async () => {
+  it('stops the writes if no majority agrees on the state', async () => {
     const cluster = new MemoryCluster({ createState: (id) => new FlippedState(() => true, id) });
     const leader = await started(cluster);
     await cluster.run(5_000);
@@ -211,7 +211,7 @@ describe('a cluster of replicas', () => {
     await cluster.outcome(cluster.replica(leader).readBarrier());
   });
 
-  it('renews leases through any member, and lets them end when nobody does', async () => {
+  it('renews leases through any member, and expires them without renewals', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = must(othersOf(cluster, leader)[0], 'a follower');
@@ -233,7 +233,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('starts every lease in full with a new leader', async () => {
+  it('gives every lease its full TTL after a leader change', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.outcome(cluster.execute(leader, { kind: 'grant-lease', ttlMs: 3_000 }));
@@ -268,7 +268,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('cannot date what a member holds that was down and has heard no leader since', async () => {
+  it('reports an unknown age for a restarted member until it hears from a leader', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const behind = must(othersOf(cluster, leader)[0], 'follower');
@@ -293,7 +293,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('says how old a stale answer may be', async () => {
+  it('reports the maximum age of stale reads', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.run(1_000);
@@ -306,7 +306,7 @@ describe('a cluster of replicas', () => {
     expect(cluster.replica(leader).ageMs()).toBeLessThan(300);
   });
 
-  it('ends without acknowledging anything once a write to its disk has failed', async () => {
+  it('exits without acknowledging anything after a disk write fails', async () => {
     const cluster = new MemoryCluster({ ids: ['a'] });
     await started(cluster);
     await cluster.outcome(cluster.register('a', 'one'));
@@ -347,7 +347,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('refuses a directory that was emptied: it would have forgotten its votes', async () => {
+  it('rejects a directory that was emptied: it would have forgotten its votes', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const emptied = must(othersOf(cluster, leader)[0], 'a follower');
@@ -361,7 +361,7 @@ describe('a cluster of replicas', () => {
     expect(String(error)).toMatch(/knows member . with directory [0-9a-f]{32}/);
   });
 
-  it('refuses a copy of the directory of the same start, while the leader it acknowledged to leads', async () => {
+  it('rejects a stale directory copy from the same boot while the same leader is in office', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const id = must(othersOf(cluster, leader)[0], 'a follower');
@@ -392,7 +392,7 @@ describe('a cluster of replicas', () => {
     await cluster.stop();
   });
 
-  it('refuses a copy that comes to the number of the present start with all that was acknowledged', async () => {
+  it('rejects a directory copy that reuses the current boot number, even with all acknowledged entries', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const id = must(othersOf(cluster, leader)[0], 'a follower');

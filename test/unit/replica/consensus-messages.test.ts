@@ -18,12 +18,12 @@ const full: ConsensusTurn = {
   transfersEnded: [{ to: 'c', outcome: 'timed-out' }],
 };
 
-it.each(Object.entries({ empty, full }))('brings a turn that is %s to the other thread unchanged', (_, turn) => {
+it.each(Object.entries({ empty, full }))('round-trips a turn that is %s', (_, turn) => {
   const bytes = new ByteBatch();
   const packed = structuredClone(packTurn(turn, bytes));
   expect(unpackTurn(packed, bytes.finish())).toStrictEqual(turn);
 });
 
-it('sends nothing that is empty', () => {
+it('omits empty fields', () => {
   expect(packTurn(empty, new ByteBatch())).toStrictEqual({ commit: 7 });
 });

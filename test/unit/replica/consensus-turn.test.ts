@@ -10,7 +10,7 @@ it('the report of an accepted proposal may wait', () => {
   expect(onlyAccepts(accepting)).toBe(true);
 });
 
-it('the report of a refused proposal may not wait', () => {
+it('the report of a rejected proposal may not wait', () => {
   const proposed = [...accepting.proposed, { id: 2, result: { accepted: false, reason: 'not-leader' } } as const];
   expect(onlyAccepts({ ...accepting, proposed })).toBe(false);
 });

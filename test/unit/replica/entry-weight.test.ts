@@ -10,7 +10,7 @@ const change = (then: readonly ConfigOperation[]): CommandBody => {
   return { kind: 'change-table', table: 'config', command: encoded };
 };
 
-it('the end of a lease weighs as much as its instances, so that no entry has many of them', () => {
+it('ending a lease is weighted by its instances, so that an entry cannot end many large leases', () => {
   const driver = new Driver();
   const items = Array.from({ length: 1_000 }, (_, i) => {
     return { name: nameOf(`i${i}`), spec: specBytes('x'), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
@@ -22,7 +22,7 @@ it('the end of a lease weighs as much as its instances, so that no entry has man
   expect(weightOf(driver.state, command({ kind: 'revoke-lease', leaseId: leaseId + 1 }))).toBe(0);
 });
 
-it('a leader refuses to delete many keys with large versions at once, and takes them one by one', () => {
+it('a leader refuses to delete many keys with large versions at once, and accepts them one by one', () => {
   const driver = new Driver();
   driver.raiseLevel(7);
   const keys = Array.from({ length: 48 }, (_, i) => `k${i}`);

@@ -1,4 +1,4 @@
-// What a new kind of record needs: a table, a task of the leader and a reader, none of which src/ knows.
+// Adds a new kind of record without changing src/: a table, a leader task and a reader.
 import { expect, it } from 'vitest';
 import { tablesLevel } from '../../../src/base/feature-levels.ts';
 import { fields, text, varint } from '../../../src/base/encoding/record-shape.ts';
@@ -29,7 +29,7 @@ function add(id: string, by: number): CommandBody {
   return { kind: 'change-table', table: 'sums', command: bytes };
 }
 
-/** Counts each time of leading. */
+/** Counts how often a member becomes leader. */
 class CountLeaders implements Duty {
   readonly #parts: DutyParts;
   #isNew = false;
@@ -50,7 +50,7 @@ class CountLeaders implements Duty {
   }
 }
 
-it('a table, a duty and a reader from outside live through a new leader, a restart and a snapshot', async () => {
+it('an external table, leader task and reader survive a leader change, a restart and a snapshot', async () => {
   const levels = { min: 1, max: 5 };
   const cluster = new MemoryCluster({
     levels,
@@ -81,7 +81,7 @@ it('a table, a duty and a reader from outside live through a new leader, a resta
   for (const { id, after = '' } of changes) seen.push(`${id}=${Buffer.from(after).toString()}`);
   expect(seen).toContain('x=3');
 
-  // A snapshot: one member is away while the log is cut behind it.
+  // A snapshot: one member is down while the log is compacted past it.
   cluster.crash(lagging);
   for (let i = 0; i < 200; i++) await write(leader, add('x', 1));
   await cluster.run(1_000);

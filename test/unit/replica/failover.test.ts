@@ -94,7 +94,7 @@ describe('Failover', () => {
     for (const gap of gaps) expect([gap >= 20, gap <= 42]).toEqual([true, true]);
   });
 
-  it('waits for its turn by rank where more than two are left', async () => {
+  it('delays its campaign by rank if more than two voters remain', async () => {
     bench = new Bench('d', ['a', 'b', 'c', 'd', 'e']);
     bench.probes = ['refused'];
     bench.failover.streamEnded('a');
@@ -103,7 +103,7 @@ describe('Failover', () => {
     expect([first >= 30, first <= 37]).toEqual([true, true]);
   });
 
-  it('gives votes that are under way their time before it takes them for split', async () => {
+  it('waits for votes in flight before assuming a split vote', async () => {
     bench.probes = ['refused'];
     bench.isCandidate = true;
     bench.failover.streamEnded('a');
@@ -113,7 +113,7 @@ describe('Failover', () => {
     expect(times.length).toBeGreaterThan(1);
   });
 
-  it('ends with the suspicion', async () => {
+  it('stops campaigning when the suspicion ends', async () => {
     bench.probes = ['refused'];
     bench.campaigns = false;
     bench.failover.streamEnded('a');
@@ -121,14 +121,14 @@ describe('Failover', () => {
     expect(bench.times('campaign')).toHaveLength(1);
   });
 
-  it('does nothing about a peer that does not lead', async () => {
+  it('ignores a peer that is not the leader', async () => {
     bench.failover.streamEnded('c');
     await bench.run(100);
     expect(bench.seen).toEqual([]);
   });
 
   it.each(['open', 'silent'] as const)(
-    'looks again at a leader whose port is %s, and no more than so often',
+    'retries the probe a limited number of times while the port is %s',
     async (result) => {
       bench.probes = Array.from({ length: 40 }, () => result);
       bench.failover.streamEnded('a');
@@ -156,7 +156,7 @@ describe('Failover', () => {
     expect(bench.times('suspect false')).toHaveLength(1);
   });
 
-  it('lets a leader be that is connected again, or that has a successor, when the probe ends', async () => {
+  it('does not suspect a leader that reconnected or was replaced during the probe', async () => {
     bench.probes = ['refused', 'refused'];
     bench.connected = true;
     bench.failover.streamEnded('a');
@@ -168,7 +168,7 @@ describe('Failover', () => {
     expect(bench.times('suspect false')).toEqual([]);
   });
 
-  it('stops looking when the leader is connected again, or the member stops', async () => {
+  it('stops probing when the leader reconnects or the member stops', async () => {
     bench.failover.streamEnded('a');
     await bench.run(5);
     bench.failover.connected('a');
@@ -181,7 +181,7 @@ describe('Failover', () => {
     expect(bench.times('probe a')).toHaveLength(2);
   });
 
-  it('does not campaign where the core has suspected this leader before', async () => {
+  it('does not campaign if the core has suspected this leader before', async () => {
     bench.probes = ['refused'];
     bench.suspectable = false;
     bench.failover.streamEnded('a');

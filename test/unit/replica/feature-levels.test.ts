@@ -6,7 +6,7 @@ import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 const before: LevelRange = { min: 1, max: 1 };
 const now: LevelRange = { min: 1, max: 2 };
-/** Longer than a leader lets pass between two looks at what all support. */
+/** Longer than the interval at which a leader checks the supported levels. */
 const looksMs = 5_000;
 
 /** The level as each running member has it. */
@@ -15,7 +15,7 @@ function levelsOf(cluster: MemoryCluster): string {
   return running.map(({ id, replica }) => `${id}:${replica?.status().featureLevel}`).join(' ');
 }
 
-/** Stops the member in order, and starts another build on its directory. */
+/** Stops the member gracefully, and starts another build on its directory. */
 async function restartAs(cluster: MemoryCluster, id: string, levels: LevelRange): Promise<void> {
   await cluster.outcome(cluster.replica(id).stop(1_000));
   cluster.kill(id);
@@ -31,7 +31,7 @@ async function allServe(cluster: MemoryCluster): Promise<string> {
   return leader;
 }
 
-/** Why the only member ended that did. */
+/** Expects that only this member has exited, and returns why. */
 function endOf(cluster: MemoryCluster, id: string): string {
   const ended = cluster.members.filter(({ fatal }) => fatal.length > 0);
   expect(ended.map((member) => member.id)).toEqual([id]);
@@ -45,7 +45,7 @@ const tooOld =
   'start a newer version, that of the other members';
 
 describe('members of two versions', () => {
-  it('write one log; the level rises when the last of them is new, and never before', async () => {
+  it('share one log, and raise the level only after the last one is upgraded', async () => {
     const cluster = new MemoryCluster({ levels: before });
     await started(cluster);
     for (const [done, id] of ['a', 'b', 'c'].entries()) {
@@ -66,7 +66,7 @@ describe('members of two versions', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('go back to the older version while one of them has it', async () => {
+  it('can be downgraded while one still runs the older version', async () => {
     const cluster = new MemoryCluster({ levels: before });
     await started(cluster);
     for (const id of ['a', 'b']) {
@@ -86,7 +86,7 @@ describe('members of two versions', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('wait for a learner too, and for a member that is away, whatever it said before', async () => {
+  it('wait for learners and offline members before raising the level', async () => {
     const cluster = new MemoryCluster({ levels: before });
     await started(cluster);
     await cluster.join('d', { learner: true });
@@ -107,7 +107,7 @@ describe('members of two versions', () => {
   });
 });
 
-describe('who has ordered a change of the members', () => {
+describe('the cause of a membership change', () => {
   const cause = { actor: 'anonymous', origin: '10.0.0.7:50000', reason: 'its disk fails' };
   const told = (cluster: MemoryCluster): unknown[] =>
     ['a', 'b', 'c'].map((id) => cluster.member(id).events.findLast(({ kind }) => kind === 'membership'));
@@ -115,7 +115,7 @@ describe('who has ordered a change of the members', () => {
   it.each([
     [before, {}],
     [now, cause],
-  ])('stands in the log from the level on that all can read: %j', async (levels, known) => {
+  ])('is recorded only at a level that all members can read: %j', async (levels, known) => {
     const cluster = new MemoryCluster({ levels, ids: ['a', 'b', 'c', 'd'] });
     const leader = await started(cluster);
     await cluster.until('the level', () => (levelsOf(cluster).split(`:${levels.max}`).length === 5 ? true : undefined));
@@ -128,8 +128,8 @@ describe('who has ordered a change of the members', () => {
   });
 });
 
-describe('a member of an older version than the cluster writes', () => {
-  it('stops at its start with both levels and what to do, and goes on as the newer one', async () => {
+describe('a member too old for the feature level of the cluster', () => {
+  it('fails at startup with both levels and advice, and works after an upgrade', async () => {
     const cluster = new MemoryCluster({ levels: now });
     await started(cluster);
     await cluster.until('the level to rise', () => (levelsOf(cluster) === 'a:2 b:2 c:2' ? true : undefined));
@@ -146,7 +146,7 @@ describe('a member of an older version than the cluster writes', () => {
     await cluster.stop();
   });
 
-  it('stops where the log of the leader brings it, before it takes what follows', async () => {
+  it('exits on receiving the new level, before accepting later entries', async () => {
     const cluster = new MemoryCluster({ levels: before });
     await started(cluster);
     for (const id of ['a', 'b', 'c']) {
@@ -165,7 +165,7 @@ describe('a member of an older version than the cluster writes', () => {
     expect(endOf(cluster, lagging)).toBe(`refused log: ${tooOld}`);
   });
 
-  it('is not taken in, and is told why', async () => {
+  it('cannot join, and is told why', async () => {
     const cluster = new MemoryCluster({ levels: now });
     const leader = await started(cluster);
     await cluster.until('the level to rise', () => (levelsOf(cluster) === 'a:2 b:2 c:2' ? true : undefined));

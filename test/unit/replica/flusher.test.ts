@@ -8,7 +8,7 @@ import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
 
 const hash = '0'.repeat(16);
 
-/** Lets what waits for turns and promises go on. */
+/** Advances the clock and runs pending turns and promises. */
 async function pass(clock: ManualClock, ms: number): Promise<void> {
   for (let i = 0; i < ms; i += 5) {
     clock.advance(5);
@@ -25,7 +25,7 @@ function bench(durableIndex: number) {
   const clock = new ManualClock();
   const state = new RegistryState();
   const store = MemoryStateStore.empty(clock);
-  /** Indexes up to which the log was cut. */
+  /** The indexes up to which the log was compacted. */
   const cuts: number[] = [];
   const log = {
     durableIndex,
@@ -38,7 +38,7 @@ function bench(durableIndex: number) {
   };
   const failures: unknown[] = [];
   const needed = { from: Number.POSITIVE_INFINITY };
-  /** While it is, no flush may begin. */
+  /** No flush may start while this is set. */
   const replaced = { is: false };
   const room = { flush: true, cut: true, asked: () => undefined as void, reopen: () => Promise.resolve(store) };
   const flusher = new Flusher(state, store, {
@@ -64,7 +64,7 @@ function bench(durableIndex: number) {
 }
 
 describe('Flusher', () => {
-  it('begins no flush between the news of a snapshot and its state: the log has begun anew behind it', async () => {
+  it('starts no flush while a snapshot is being installed', async () => {
     const { clock, failures, flusher, replaced, state, store } = bench(100);
     flusher.start();
     state.apply(entry(1));
@@ -83,7 +83,7 @@ describe('Flusher', () => {
     await flusher.stop();
   });
 
-  it('begins none either where that news comes while it asks for room', async () => {
+  it('starts no flush if a snapshot arrives during the free space check', async () => {
     const { clock, failures, flusher, replaced, room, state } = bench(100);
     room.asked = () => {
       flusher.hold();
@@ -96,7 +96,7 @@ describe('Flusher', () => {
     await flusher.stop();
   });
 
-  it('cuts the log on a disk that has room for that alone, and flushes once there is more', async () => {
+  it('compacts the log if there is only space for that, and flushes once there is more', async () => {
     const { clock, cuts, flusher, log, room, state } = bench(100);
     flusher.start();
     state.apply(entry(1));
@@ -116,7 +116,7 @@ describe('Flusher', () => {
     await flusher.stop();
   });
 
-  it('writes again what found no room, by a store that was opened again', async () => {
+  it('reopens the store and retries after ENOSPC', async () => {
     const { clock, cuts, failures, flusher, log, room, state, store } = bench(100);
     const full = (): Promise<never> => {
       const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
@@ -133,7 +133,7 @@ describe('Flusher', () => {
     flusher.start();
     state.apply(entry(1));
     await pass(clock, 100);
-    // What comes meanwhile is written after that.
+    // Changes applied meanwhile are flushed after the retry.
     state.apply(entry(2));
     await pass(clock, 100);
     expect([flusher.flushedIndex, reopened.length, cuts]).toEqual([0, 1, []]);
@@ -143,7 +143,7 @@ describe('Flusher', () => {
     await flusher.stop();
   });
 
-  it('sets no timer while nothing is applied, and flushes what is applied then', async () => {
+  it('runs no timer while idle, and flushes again after the next entry', async () => {
     const { clock, failures, flusher, log, state } = bench(0);
     flusher.start();
     await pass(clock, 200);
@@ -151,7 +151,7 @@ describe('Flusher', () => {
     state.apply(entry(1));
     flusher.changed();
     await pass(clock, 500);
-    // Applied before it is durable here: it is looked at again until it is.
+    // The entry is applied but not yet durable here, so the flusher polls until it is.
     expect(flusher.flushedIndex).toBe(0);
     log.durableIndex = 1;
     await pass(clock, 200);
@@ -161,7 +161,7 @@ describe('Flusher', () => {
     await flusher.stop();
   });
 
-  it('cuts a log once for each flush, also where it stays long: whole segments go, one may hold all', async () => {
+  it('compacts at most once per flush, even if the log stays large', async () => {
     const { clock, cuts, flusher, log, state } = bench(100);
     log.keptBytes = 1_999;
     flusher.start();
@@ -181,8 +181,8 @@ describe('Flusher', () => {
   });
 });
 
-describe('a log that cannot be cut', () => {
-  it('keeps what a member needs behind its snapshot, within a bound', async () => {
+describe('a log that cannot be compacted', () => {
+  it('retains the entries that a snapshot receiver needs, up to a limit', async () => {
     const { clock, cuts, flusher, log, needed, state } = bench(100);
     log.keptBytes = 2_000;
     needed.from = 1;
@@ -198,7 +198,7 @@ describe('a log that cannot be cut', () => {
     await flusher.stop();
   });
 
-  it('ends the member where a flush hangs while the log grows', async () => {
+  it('is fatal if a flush hangs while the log grows', async () => {
     const { clock, failures, flusher, log, state, store } = bench(100);
     store.flush = () => new Promise(() => undefined);
     state.apply(entry(1));
@@ -213,7 +213,7 @@ describe('a log that cannot be cut', () => {
 });
 
 describe('ApplyLoop', () => {
-  it('takes a new state also while too much of the old one is unflushed, and goes on behind it', async () => {
+  it('installs a new state even while blocked by unflushed data, and resumes after it', async () => {
     const clock = new ManualClock();
     let mayApply = false;
     const applied: number[] = [];

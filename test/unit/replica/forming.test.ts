@@ -14,7 +14,7 @@ function empty(memberId: string): Identity {
   return { format: 1, memberId, directoryId, clusterId: '', phase: 'empty', initialMembers };
 }
 
-/** Member a, forming, among others that say what the test has them say. */
+/** Member a during bootstrap, with scripted responses from its peers. */
 class Forming {
   readonly clock = new ManualClock();
   readonly waiting: string[] = [];
@@ -80,8 +80,8 @@ class Forming {
   }
 }
 
-describe('a member that forms a cluster', () => {
-  it('waits where one of those it lists was told to join instead, and says so; then it goes on', async () => {
+describe('a member that bootstraps a cluster', () => {
+  it('reports and waits for a listed member that is configured to join, then continues', async () => {
     const forming = new Forming();
     await forming.pass(300);
     forming.says.set('b', formStateOf(empty('b'), undefined, supportedLevels));
@@ -113,7 +113,7 @@ const formedElsewhere = (memberId: string, ids: readonly string[]): FormState =>
   members: ids.map((id) => ({ id, directoryId: 'other', peerAddress: `${id}:9` })),
 });
 
-describe('an address in initialMembers that is wrong', () => {
+describe('a wrong address in initialMembers', () => {
   it.each([
     [
       'does not know it',
@@ -125,7 +125,7 @@ describe('an address in initialMembers that is wrong', () => {
       ['a', 'b'],
       /which knows member a with directory other, .* start it with the data directory that it had/,
     ],
-  ])('is named first where its cluster %s, and nobody is to delete data', async (_, ids, advice) => {
+  ])('is blamed first if the cluster there %s, without advice to delete data', async (_, ids, advice) => {
     const forming = new Forming();
     forming.says.set('b', formedElsewhere('b', ids));
     await forming.pass(300);
@@ -136,7 +136,7 @@ describe('an address in initialMembers that is wrong', () => {
     await forming.stop();
   });
 
-  it('is named where another member answers there', async () => {
+  it('is named if another member answers there', async () => {
     const forming = new Forming();
     forming.says.set('b', formedElsewhere('x', ['x']));
     forming.says.set('c', formStateOf(empty('c'), undefined, supportedLevels));
@@ -147,7 +147,7 @@ describe('an address in initialMembers that is wrong', () => {
 });
 
 describe('a member with an empty directory', () => {
-  it('is to join a cluster that was restored on another initial member', async () => {
+  it('joins a cluster that was restored on another initial member', async () => {
     const forming = new Forming();
     forming.says.set('b', { ...formedElsewhere('b', ['b']), replaces: 'beef' });
     await forming.pass(300);
@@ -155,7 +155,7 @@ describe('a member with an empty directory', () => {
   });
 });
 
-describe('what a member says of itself', () => {
+describe('formStateOf', () => {
   it('names every member of both halves and the learners, with directory and address', () => {
     const record = (id: string) => ({ id, directoryId: Buffer.alloc(16, id).toString('hex'), peerAddress: `${id}:1` });
     const membership = {

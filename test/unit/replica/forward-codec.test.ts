@@ -52,15 +52,15 @@ const answers: ForwardAnswer[] = [
 ];
 
 describe('forwarded calls', () => {
-  it.each(requests)('brings a request of kind $kind over as it was', (request) => {
+  it.each(requests)('round-trips a $kind request', (request) => {
     expect(decodeRequest(encodeRequest(request))).toEqual(request);
   });
 
-  it.each(answers)('brings an answer of kind $kind over as it was', (answer) => {
+  it.each(answers)('round-trips a $kind response', (answer) => {
     expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
   });
 
-  it('keeps reason, text and hint of a refusal', () => {
+  it('preserves the reason, message and retry hint of an error', () => {
     const decoded = decodeAnswer(encodeAnswer(answers[0] as ForwardAnswer));
     const outcome = decoded.kind === 'executed' ? decoded.outcomes[1] : undefined;
     expect(outcome?.ok === false && [outcome.error.reason, outcome.error.message, outcome.error.retryAfterMs]).toEqual([
@@ -70,7 +70,7 @@ describe('forwarded calls', () => {
     ]);
   });
 
-  it('refuses every truncation and any flipped bit that it does not read as another call', () => {
+  it('rejects every truncation, and every bit flip that does not yield another valid message', () => {
     for (const bytes of [...requests.map(encodeRequest), ...answers.map(encodeAnswer)]) {
       for (let length = 0; length < bytes.length; length++) expectTypedRefusal(bytes.subarray(0, length), true);
       for (let bit = 0; bit < bytes.length * 8; bit++) {

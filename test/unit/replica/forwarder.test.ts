@@ -4,7 +4,7 @@ import { encodeAnswer, encodeRequest } from '../../../src/core/replica/forwardin
 import { Forwarder, lateAnswerTicks } from '../../../src/core/replica/forwarding/forwarder.ts';
 import type { Forwarded } from '../../../src/core/transport/types.ts';
 
-/** The way to a peer in its life `boot`. */
+/** A connection to one boot of a peer. */
 class Wire {
   readonly sent: Forwarded[] = [];
   boot = 3;
@@ -16,7 +16,7 @@ class Wire {
   };
 }
 
-/** Of a member that asks, and is asked nothing. */
+/** A forwarder that only sends requests. */
 function asking(): Forwarder {
   return new Forwarder({
     forward: new Wire().forward,
@@ -27,7 +27,7 @@ function asking(): Forwarder {
 }
 
 describe('Forwarder', () => {
-  it('drops the answer to a question of an earlier life: the number may stand for another question now', () => {
+  it('drops the response to a request from an earlier boot, whose id may be reused', () => {
     const wire = new Wire();
     const answers: ((answer: ForwardAnswer) => void)[] = [];
     const forwarder = new Forwarder({
@@ -45,7 +45,7 @@ describe('Forwarder', () => {
     expect(wire.sent.map(({ id }) => id)).toEqual([7]);
   });
 
-  it('lets go of what it has asked of a leader as soon as another leads', () => {
+  it('fails requests to the old leader as soon as the leader changes', () => {
     const forwarder = asking();
     const answers: (ForwardAnswer | undefined)[] = [];
     const ask = (to: string): boolean =>
@@ -62,7 +62,7 @@ describe('Forwarder', () => {
     expect(answers).toEqual([undefined]);
   });
 
-  it('waits a moment for what a leader of before still answers, where nobody may ask again', () => {
+  it('waits briefly for the old leader to answer non-idempotent requests', () => {
     const forwarder = asking();
     const answers: (ForwardAnswer | undefined)[] = [];
     forwarder.leaderChanged('b');
@@ -78,7 +78,7 @@ describe('Forwarder', () => {
     expect(answers).toEqual([answer, undefined]);
   });
 
-  it('carries a question out once, also where its batch comes again, and begins anew with a start of the peer', () => {
+  it('executes a duplicate request once, and resets the ids when the peer restarts', () => {
     const wire = new Wire();
     const asked: number[] = [];
     const forwarder = new Forwarder({
@@ -101,7 +101,7 @@ describe('Forwarder', () => {
     expect(asked).toEqual([1, 2, 3, 4, 6]);
   });
 
-  it('tells the loss of every open question when it stops, and takes none after', () => {
+  it('fails all pending requests when it stops, and accepts no more', () => {
     const forwarder = asking();
     const heard: (ForwardAnswer | undefined)[] = [];
     for (let i = 0; i < 3; i++) forwarder.ask('b', { kind: 'hash-query', index: i }, (answer) => heard.push(answer));

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Freshness, unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 
-it('asks at each heartbeat while somebody wants to know the age, and at every second while nobody does', async () => {
+it('starts a barrier at every heartbeat while the age is being read, and at every other one when idle', async () => {
   let nowMs = 0;
   let barriers = 0;
   const barrier = async (): Promise<void> => {

@@ -1,11 +1,11 @@
-// Full disks: who leads, which writes are taken, and that a member goes on by itself once it has room.
+// Full disks: leadership, accepted writes, and automatic recovery once there is free space.
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, refusalOf, started } from './cluster-helpers.ts';
 
 const mib = 1_024 * 1_024;
-/** Above what ends a shortage, and between that and what begins one. */
+/** Disk sizes above the recovery threshold, and between it and the low-space threshold. */
 const ample = 1_024 * mib;
 const between = 150 * mib;
 const scarce = 60 * mib;
@@ -13,7 +13,7 @@ const reserveBytes = 16 * mib;
 
 const name = { namespace: 'default', service: 's', id: 'first' };
 
-/** What the members' files may have together. */
+/** The disk capacity of each member. */
 const sizes = new Map<string, number>();
 
 beforeEach(() => sizes.clear());
@@ -43,7 +43,7 @@ async function end(cluster: MemoryCluster): Promise<void> {
 }
 
 describe('a disk that is nearly full', () => {
-  it('lets another member lead, which takes all writes', async () => {
+  it('moves leadership to another member, which accepts all writes', async () => {
     const { cluster, leader } = await startedCluster();
     sizes.set(leader, scarce);
     await cluster.until('another leader', () =>
@@ -58,7 +58,7 @@ describe('a disk that is nearly full', () => {
     await end(cluster);
   });
 
-  it('on a majority limits the writes of the leader until there is clearly more room', async () => {
+  it('on a majority limits writes until free space passes the recovery threshold', async () => {
     const { cluster, leader } = await startedCluster();
     const [one = '', other = ''] = othersOf(cluster, leader);
     sizes.set(one, scarce);
@@ -78,7 +78,7 @@ describe('a disk that is nearly full', () => {
     await end(cluster);
   });
 
-  it('on all members lets the leader take what needs no room, and reads go on', async () => {
+  it('on all members still allows reads, and writes that need no space', async () => {
     const { cluster, leader } = await startedCluster();
     const lease = await cluster.outcome(cluster.execute(leader, { kind: 'grant-lease', ttlMs: 600_000 }));
     const leaseId = 'leaseId' in lease ? lease.leaseId : 0;
@@ -104,8 +104,8 @@ describe('a disk that is nearly full', () => {
   });
 });
 
-describe('a disk without any room', () => {
-  it('stops a member until there is some, while the others go on', async () => {
+describe('a completely full disk', () => {
+  it('stalls its member until there is space, while the others continue', async () => {
     const { cluster, leader } = await startedCluster();
     const [full = ''] = othersOf(cluster, leader);
     const { disk } = cluster.member(full);
@@ -130,7 +130,7 @@ describe('a disk without any room', () => {
     await end(cluster);
   });
 
-  it.each(['before', 'during'])('takes a snapshot once it has room that was missing %s it', async (when) => {
+  it.each(['before', 'during'])('%s a snapshot delays it until there is space', async (when) => {
     const hasBegun = (id: string): boolean =>
       when === 'before' || cluster.member(id).events.some(({ kind }) => kind === 'snapshot-receiving');
     const cluster = new MemoryCluster({

@@ -51,13 +51,13 @@ describe('a leader that compares the hashes of states', () => {
     forwarder.receive(from, 1, [{ id: question.id, answer: true, body: encodeAnswer({ kind: 'hash', hash }) }]);
   }
 
-  it('asks every other member, and finds itself odd once a majority says another hash', () => {
+  it('queries all members, and detects its own divergence once a majority has another hash', () => {
     expect(asked.map(({ to }) => to)).toEqual(['b', 'c', 'd', 'e', 'learner']);
     for (const from of ['b', 'c', 'd']) answer(from, right);
     expect(told).toEqual(['2 answers', '3 answers', '4 answers', 'odd at 7']);
   });
 
-  it('counts nobody who was taken out meanwhile', () => {
+  it('ignores members that were removed meanwhile', () => {
     answer('e', right);
     voters = ['a', 'b', 'c', 'd'];
     answer('b', right);
@@ -89,7 +89,7 @@ describe('a learner', () => {
     return told;
   }
 
-  it('finds itself odd against a majority of the voters, among which it does not count', () => {
+  it('detects its divergence from a majority of voters, without counting itself', () => {
     expect(judged(wrong, { a: right, b: right })).toEqual(['odd at 7']);
     expect(judged(wrong, { a: right, learner: wrong })).toEqual([]);
     expect(judged(wrong, { a: right, b: wrong })).toEqual([]);

@@ -6,7 +6,7 @@ import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 
-it('the keys of a session are free once it has ended, also if the leader fails before that', async () => {
+it('the keys of a session are free once it has ended, even if the leader fails before that', async () => {
   const cluster = new MemoryCluster();
   const leader = await started(cluster);
   const [other = ''] = othersOf(cluster, leader);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SilenceWatch } from '../../../src/core/replica/consensus/lateness.ts';
 
 describe('SilenceWatch', () => {
-  it('says nothing at the first heartbeat, then by how much each silence was too long', () => {
+  it('reports nothing for the first heartbeat, then the lateness of each', () => {
     const watch = new SilenceWatch(100);
     expect(watch.heard(1_000)).toBeUndefined();
     expect(watch.heard(1_100)).toBe(0);
@@ -10,7 +10,7 @@ describe('SilenceWatch', () => {
     expect(watch.heard(1_330)).toBe(0);
   });
 
-  it('makes one sample an interval, of its longest silence, however many heartbeats come', () => {
+  it('takes one sample per interval, from its longest gap', () => {
     const watch = new SilenceWatch(100);
     watch.heard(0);
     const samples = [10, 20, 30, 190, 195, 200, 300].map((ms) => watch.heard(ms));
@@ -18,7 +18,7 @@ describe('SilenceWatch', () => {
     expect(samples).toEqual([undefined, undefined, undefined, 60, undefined, undefined, 0]);
   });
 
-  it('takes no one that comes a little early for a lost one', () => {
+  it('does not treat a slightly early heartbeat as lost', () => {
     const watch = new SilenceWatch(100);
     watch.heard(0);
     expect(watch.heard(105)).toBe(5);
@@ -26,7 +26,7 @@ describe('SilenceWatch', () => {
     expect(watch.heard(305)).toBe(5);
   });
 
-  it('begins anew after a reset', () => {
+  it('starts over after a reset', () => {
     const watch = new SilenceWatch(100);
     watch.heard(0);
     watch.reset();

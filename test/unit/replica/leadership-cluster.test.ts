@@ -11,7 +11,7 @@ async function untilOneLeads(cluster: MemoryCluster, ids: readonly string[], msM
 }
 
 describe('leadership', () => {
-  it('is handed over on order, from any member, to the one that is named or to the furthest', async () => {
+  it('is transferred on request from any member, to the named or the most up-to-date voter', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const to = followerOf(cluster, leader);
@@ -25,7 +25,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('stays where the other does not take over within an election timeout', async () => {
+  it('stays if the target does not take over within an election timeout', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const dead = followerOf(cluster, leader);
@@ -35,7 +35,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('passes on before a leader stops, and nobody waits for an election timeout', async () => {
+  it('is transferred before a leader stops, without an election timeout', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const others = cluster.members.map(({ id }) => id).filter((id) => id !== leader);
@@ -50,7 +50,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('is taken over on evidence within a tenth of an election timeout where the leader is killed', async () => {
+  it('fails over within a tenth of an election timeout when the leader is killed', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const others = cluster.members.map(({ id }) => id).filter((id) => id !== leader);
@@ -65,7 +65,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('goes to another where the disk of the leader hangs, and writes go on', async () => {
+  it('moves when the disk of the leader hangs, and writes continue', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = followerOf(cluster, leader);
@@ -86,7 +86,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('is not touched where only the way between two members breaks', async () => {
+  it('is unaffected by a broken link between two members', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.run(1_000);
@@ -100,7 +100,7 @@ describe('leadership', () => {
     await cluster.stop();
   });
 
-  it('stays through a follower whose disk hangs for five seconds: heartbeats and writes go on', async () => {
+  it('is unaffected by a follower whose disk hangs for five seconds', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const { term } = cluster.replica(leader).status();
@@ -137,7 +137,7 @@ describe('a leader that fails', () => {
         for (const id of othersOf(cluster, leader)) cluster.network.cut(id, leader);
       },
     ],
-  ] as const)('and %s is replaced when the election timeout says so, and not sooner', async (_how, fail) => {
+  ] as const)('and %s is replaced after the election timeout, not sooner', async (_how, fail) => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.run(1_000);
@@ -150,7 +150,7 @@ describe('a leader that fails', () => {
     await cluster.stop();
   });
 
-  it('by a reset of all its streams, again and again, is still the leader', async () => {
+  it('only by repeated stream resets stays the leader', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.run(1_000);
@@ -163,12 +163,12 @@ describe('a leader that fails', () => {
     await cluster.stop();
   });
 
-  it('by a kill that only one of the others sees is replaced all the same', async () => {
+  it('by being killed is replaced even if not all followers notice', async () => {
     const cluster = new MemoryCluster({ ids: ['a', 'b', 'c', 'd', 'e'] });
     const leader = await started(cluster);
     await cluster.run(1_000);
     const [blind = '', ...others] = othersOf(cluster, leader);
-    // What ends there it does not hear of: it goes on believing in the leader until its timeout.
+    // This follower does not see the streams end, so it trusts the leader until its timeout.
     cutBoth(cluster, blind, leader);
     cluster.kill(leader);
     expect(await untilOneLeads(cluster, others)).toBeLessThan(500);

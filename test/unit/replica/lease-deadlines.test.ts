@@ -12,13 +12,13 @@ function deadlinesWith(leases: readonly { leaseId: number; ttlMs: number }[], no
 }
 
 describe('LeaseDeadlines', () => {
-  it('lets a lease fall due one tick after its time to live, never before', () => {
+  it('expires a lease one tick after its TTL, never before', () => {
     const deadlines = deadlinesWith([{ leaseId: 7, ttlMs: 1_000 }]);
     for (let tick = 1; tick <= 20; tick++) expect(deadlines.due(tick, 10)).toEqual([]);
     expect(deadlines.due(21, 10)).toEqual([{ leaseId: 7, epoch: 1 }]);
   });
 
-  it('rounds a time to live that is no whole number of ticks up', () => {
+  it('rounds a TTL up to whole ticks', () => {
     const deadlines = deadlinesWith([{ leaseId: 7, ttlMs: 1_001 }]);
     expect(deadlines.due(21, 10)).toEqual([]);
     expect(deadlines.due(22, 10)).toHaveLength(1);
@@ -43,14 +43,14 @@ describe('LeaseDeadlines', () => {
     expect(deadlines.due(43, 10)).toHaveLength(1);
   });
 
-  it('lets a restored lease that nobody renews fall due again at the next tick', () => {
+  it('expires a restored lease at the next tick unless it is renewed', () => {
     const deadlines = deadlinesWith([{ leaseId: 7, ttlMs: 1_000 }]);
     deadlines.due(21, 10);
     deadlines.restore(7, 21);
     expect(deadlines.due(22, 10)).toEqual([{ leaseId: 7, epoch: 1 }]);
   });
 
-  it('hands out no more than asked for; the rest falls due at the next tick', () => {
+  it('returns at most the requested number; the rest are due at the next tick', () => {
     const leases = Array.from({ length: 25 }, (_, i) => ({ leaseId: i + 1, ttlMs: 1_000 }));
     const deadlines = deadlinesWith(leases);
     expect(deadlines.due(21, 10)).toHaveLength(10);
@@ -59,7 +59,7 @@ describe('LeaseDeadlines', () => {
     expect(deadlines.due(24, 10)).toEqual([]);
   });
 
-  it('forgets an ended lease, and a new one in its place has its own deadline', () => {
+  it('reuses the slot of an ended lease with a new deadline', () => {
     const deadlines = deadlinesWith([{ leaseId: 7, ttlMs: 1_000 }]);
     deadlines.change({ kind: 'ended', leaseId: 7, remaining: 0 }, 10);
     expect(deadlines.touch(7, 10)).toBe('unknown');
@@ -68,7 +68,7 @@ describe('LeaseDeadlines', () => {
     expect(deadlines.due(31, 10)).toEqual([{ leaseId: 8, epoch: 3 }]);
   });
 
-  it('keeps leases that live longer than the wheel turns', () => {
+  it('handles a TTL longer than one rotation of the wheel', () => {
     const ttlMs = 24 * 3_600 * 1_000;
     const deadlines = deadlinesWith([{ leaseId: 1, ttlMs }]);
     const length = ttlMs / tickMs + 1;
@@ -76,7 +76,7 @@ describe('LeaseDeadlines', () => {
     expect(deadlines.due(length, 10)).toHaveLength(1);
   });
 
-  it('keeps more leases than a Map has room for', () => {
+  it('holds more leases than fit in one Map', () => {
     const entriesMax = 5_000;
     const leases = Array.from({ length: 2 * entriesMax }, (_, i) => ({ leaseId: i + 1, ttlMs: 1_000 }));
     const set = Reflect.get(Map.prototype, 'set') as (this: AnyMap, key: unknown, value: unknown) => AnyMap;
@@ -92,7 +92,7 @@ describe('LeaseDeadlines', () => {
     }
   });
 
-  it('agrees with a plain map of deadlines over random lives', () => {
+  it('matches a reference map under random operations', () => {
     const step = fc.record({
       what: fc.constantFrom('begin', 'touch', 'end', 'tick', 'tick', 'tick'),
       leaseId: fc.integer({ min: 1, max: 8 }),

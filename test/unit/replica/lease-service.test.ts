@@ -51,7 +51,7 @@ class Bench {
     });
   }
 
-  /** All later turns of the loop that were asked for. */
+  /** Runs all scheduled event loop turns. */
   runTurns(): void {
     while (this.turns.length > 0) this.turns.shift()?.();
   }
@@ -98,8 +98,8 @@ describe('LeaseService', () => {
     bench.register('one');
   });
 
-  it('waits for a heartbeat only with renewals of leases that live for twenty heartbeats at least', async () => {
-    // A lease runs one tick longer than its time to live says, so these are 39 and 40 ticks of two a heartbeat.
+  it('piggybacks renewals only if the TTL is at least twenty heartbeats', async () => {
+    // A lease lasts one tick longer than its TTL, so these are 39 and 40 ticks, at two ticks per heartbeat.
     for (const [id, ttlMs] of [
       ['short', 1_900],
       ['long', 1_950],
@@ -122,7 +122,7 @@ describe('LeaseService', () => {
     expect(bench.patience).toEqual([true, false, true, true]);
   });
 
-  it('ends a lease that nobody renews, not before its time, and its instance goes', () => {
+  it('expires an unrenewed lease on time, and removes its instance', () => {
     bench.ticks(ttlTicks);
     expect(bench.proposals).toEqual([]);
     bench.ticks(1);
@@ -149,7 +149,7 @@ describe('LeaseService', () => {
     expect(bench.state.lease(2)).toBeUndefined();
   });
 
-  it('acknowledges a renewal only behind a round that began after it came, and counts from its arrival', async () => {
+  it('acknowledges a renewal after a fresh quorum round, and counts the TTL from its arrival', async () => {
     bench.ticks(10);
     const renewal = bench.leases.renew([1]);
     let answer: RenewResult[] | undefined;
@@ -168,7 +168,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toHaveLength(1);
   });
 
-  it('answers unavailable where no quorum confirms, and where it does not lead', async () => {
+  it('answers unavailable if no quorum confirms, and if it does not lead', async () => {
     const renewal = bench.leases.renew([1]);
     bench.rounds[0]?.fail();
     expect(await renewal).toEqual([{ leaseId: 1, status: 'unavailable', ttlMs: 0 }]);
@@ -184,13 +184,13 @@ describe('LeaseService', () => {
     expect(await renewal).toMatchObject([{ status: 'unavailable' }]);
   });
 
-  it('says unknown for a lease that is not there, behind a round as well', async () => {
+  it('reports a missing lease as unknown, also after a quorum round', async () => {
     const renewal = bench.leases.renew([77]);
     bench.rounds[0]?.confirm();
     expect(await renewal).toEqual([{ leaseId: 77, status: 'unknown', ttlMs: 0 }]);
   });
 
-  it('lets a renewal that meets an expiring lease wait for the outcome: it ended', async () => {
+  it('holds the renewal of an expiring lease, and reports unknown if the expiry commits', async () => {
     bench.ticks(ttlTicks + 1);
     const renewal = bench.leases.renew([1]);
     bench.rounds[0]?.confirm();
@@ -199,7 +199,7 @@ describe('LeaseService', () => {
     expect(await renewal).toMatchObject([{ status: 'unknown' }]);
   });
 
-  it('lets a renewal that meets an expiring lease wait for the outcome: the expiry was void', async () => {
+  it('holds the renewal of an expiring lease, and renews it if the expiry has no effect', async () => {
     bench.ticks(ttlTicks + 1);
     const renewal = bench.leases.renew([1]);
     bench.rounds[0]?.confirm();
@@ -210,7 +210,7 @@ describe('LeaseService', () => {
     expect(bench.state.counts().instances).toBe(1);
   });
 
-  it('starts every lease in full when it begins to lead', () => {
+  it('gives every lease its full TTL on becoming leader', () => {
     bench.ticks(15);
     bench.leases.follow();
     bench.leases.lead(term + 1);
@@ -220,7 +220,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toHaveLength(1);
   });
 
-  it('lets nothing expire after a stall before a new round has confirmed it', async () => {
+  it('expires nothing after a stall until a new round confirms leadership', async () => {
     bench.ticks(1, true);
     bench.ticks(ttlTicks * 2);
     expect(bench.proposals).toEqual([]);
@@ -236,13 +236,13 @@ describe('LeaseService', () => {
     bench.rounds[0]?.fail();
     await Promise.resolve();
     await Promise.resolve();
-    // Not at once: a barrier that is refused on the spot would be asked for without end.
+    // The retry waits for a tick; an immediately rejected barrier would otherwise cause a busy loop.
     expect(bench.rounds).toHaveLength(1);
     bench.ticks(1);
     expect(bench.rounds).toHaveLength(2);
   });
 
-  it('lets an expiry that was not taken fall due again', () => {
+  it('retries a rejected expiry', () => {
     bench.ticks(ttlTicks + 1);
     const first = bench.proposals.splice(0)[0];
     bench.leases.renew([1]).catch(() => undefined);
@@ -254,7 +254,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toHaveLength(1);
   });
 
-  it('renews no lease whose end may still be applied, and lets whoever waits for it go at the deadline', async () => {
+  it('does not renew a lease whose expiry is in doubt, and times out waiting renewals', async () => {
     bench.ticks(ttlTicks + 1);
     const end = bench.proposals.splice(0)[0];
     end?.onOutcome({ ok: false, error: new RollcallError('OUTCOME_UNKNOWN', '') });
@@ -270,7 +270,7 @@ describe('LeaseService', () => {
     expect(bench.state.counts()).toMatchObject({ instances: 0, leases: 0 });
   });
 
-  it('has no more proposals under way than its bound, and goes on as they end', () => {
+  it('limits proposals in flight, and continues as they complete', () => {
     const more = leaseBounds.proposalsMax + 10;
     for (let i = 0; i < more; i++) bench.run({ kind: 'grant-lease', ttlMs: 1_000 });
     bench.ticks(ttlTicks + 20);
@@ -282,7 +282,7 @@ describe('LeaseService', () => {
     expect(bench.state.counts().leases).toBe(0);
   });
 
-  it('takes many leases in over several turns, each in full, and at once what is renewed before its turn', async () => {
+  it('loads many leases over several turns with full TTL, and a renewed one immediately', async () => {
     bench.leases.follow();
     const count = 2 * leaseBounds.leasesPerTurnMax + 5;
     for (let i = 0; i < count; i++) bench.run({ kind: 'grant-lease', ttlMs: ttlTicks * 50 });
@@ -290,7 +290,7 @@ describe('LeaseService', () => {
     const renewal = bench.leases.renew([count, count + 2]);
     bench.rounds.at(-1)?.confirm();
     expect((await renewal).map(({ status }) => status)).toEqual(['renewed', 'unknown']);
-    // Nothing falls due before its time, though some were taken in at once and some later.
+    // No lease expires early, whether it was loaded first or later.
     bench.ticks(ttlTicks);
     expect(bench.proposals).toEqual([]);
     bench.ticks(10);
@@ -300,7 +300,7 @@ describe('LeaseService', () => {
     expect(bench.state.counts().leases).toBe(0);
   });
 
-  it('proposes no more of the ends that fell due after a stall, until a quorum has confirmed it', async () => {
+  it('pauses queued expiries after a stall until a quorum confirms leadership', async () => {
     for (let i = 0; i < leaseBounds.expiriesPerTurnMax + 10; i++)
       bench.run({ kind: 'grant-lease', ttlMs: ttlTicks * 50 });
     for (let i = 0; i <= ttlTicks; i++) bench.leases.tick(++bench.tick, false);
@@ -315,7 +315,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toHaveLength(leaseBounds.expiriesPerTurnMax + 11);
   });
 
-  it('draws the ids of the leases to come once, as soon as every member can read that', () => {
+  it('randomizes the lease id range once, as soon as the feature level allows it', () => {
     const { state } = bench;
     bench.ticks(1);
     expect(bench.proposals).toEqual([]);
@@ -323,7 +323,7 @@ describe('LeaseService', () => {
     state.apply({ index: state.position.index + 1, term, data: new Uint8Array(0), featureLevel });
     bench.ticks(2);
     expect(bench.proposals).toHaveLength(1);
-    // Not taken, as in a change of the leader: it goes again.
+    // The proposal is rejected, as in a leader change, and is retried.
     bench.proposals.splice(0)[0]?.onOutcome({ ok: false, error: new RollcallError('NOT_PROPOSED', '') });
     bench.ticks(1);
     bench.commitProposals();
@@ -337,7 +337,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toEqual([]);
   });
 
-  it('waits for the next tick where a removal is refused on the spot', () => {
+  it('retries an immediately rejected removal at the next tick', () => {
     bench.leases.follow();
     bench.run({ kind: 'grant-lease', ttlMs: 1_000 });
     for (let i = 0; i < 1_001; i++) {
@@ -355,7 +355,7 @@ describe('LeaseService', () => {
     expect(bench.proposals).toHaveLength(1);
   });
 
-  it('goes on removing the instances of a large lease until none is left', () => {
+  it('continues removing the instances of a large lease until none is left', () => {
     bench.run({ kind: 'grant-lease', ttlMs: 1_000 });
     for (let i = 0; i < 2_500; i++) {
       bench.run({

@@ -11,7 +11,7 @@ import { othersOf, started } from './cluster-helpers.ts';
 
 const lock = { namespace: 'default', name: 'job' };
 
-it('a lock passes on when the lease of its holder ends, also if the leader fails before that', async () => {
+it('a lock passes on when the lease of its holder ends, even if the leader fails before that', async () => {
   const cluster = new MemoryCluster();
   const leader = await started(cluster);
   const [other = ''] = othersOf(cluster, leader);

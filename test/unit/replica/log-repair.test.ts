@@ -1,4 +1,4 @@
-// A member whose log is damaged gets back from the others what is missing, and does not vote before.
+// A member with a corrupt log recovers the missing entries from its peers, and does not vote until then.
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
@@ -13,7 +13,7 @@ async function lastSegment(disk: MemoryDisk): Promise<string> {
   return `log/${must(written.at(-1), 'written segment')}`;
 }
 
-/** Flips a bit of a page: so many from the first, or with a negative number from the end. */
+/** Flips a bit in a page. A negative page number counts from the end. */
 async function damageLog(disk: MemoryDisk, page: number): Promise<void> {
   const path = await lastSegment(disk);
   const pages = Math.ceil((disk.contentOf(path).findLastIndex((byte) => byte !== 0) + 1) / pageBytes);
@@ -23,11 +23,11 @@ async function damageLog(disk: MemoryDisk, page: number): Promise<void> {
 const isRepaired = (cluster: MemoryCluster, id: string) => (): true | undefined =>
   cluster.member(id).events.some(({ kind }) => kind === 'state-restored') || undefined;
 
-describe('a member with a damaged log', () => {
+describe('a member with a corrupt log', () => {
   it.each([
     ['above what is flushed', -4],
     ['below it', 2],
-  ])('%s, gets the entries back and serves what all serve', async (_where, page) => {
+  ])('%s recovers the entries and serves the same state as the others', async (_where, page) => {
     const cluster = new MemoryCluster();
     const follower = followerOf(cluster, await started(cluster));
     const [other = ''] = othersOf(cluster, follower);
@@ -57,7 +57,7 @@ describe('a member with a damaged log', () => {
     await cluster.stop();
   });
 
-  it('keeps the state that its new log continues, whatever the power takes', async () => {
+  it('keeps the state at the base of its new log through a power loss', async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new MemoryCluster({ seed });
       const follower = followerOf(cluster, await started(cluster));
@@ -75,7 +75,7 @@ describe('a member with a damaged log', () => {
     }
   });
 
-  it('elects nobody who lacks what it has acknowledged', async () => {
+  it('does not help elect a leader that lacks entries it acknowledged', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const [damaged = '', behind = ''] = othersOf(cluster, leader);
@@ -106,7 +106,7 @@ describe('a member with a damaged log', () => {
     await cluster.stop();
   });
 
-  it('refuses to start where it is alone, and removes nothing', async () => {
+  it('fails to start as the only voter, and removes nothing', async () => {
     const cluster = new MemoryCluster({ ids: ['a'] });
     await started(cluster);
     for (let i = 0; i < 20; i++) await cluster.outcome(cluster.register('a', `i-${i}`));

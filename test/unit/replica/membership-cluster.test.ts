@@ -19,7 +19,7 @@ async function untilKinds(cluster: MemoryCluster, id: string, wanted: string): P
   });
 }
 
-/** A new leader may have nothing committed yet: then again. */
+/** Removes a member, retrying while a new leader has not committed anything yet. */
 async function removed(cluster: MemoryCluster, through: string, memberId: string): Promise<void> {
   for (;;) {
     const order = { kind: 'remove', memberId } as const;
@@ -33,7 +33,7 @@ async function removed(cluster: MemoryCluster, through: string, memberId: string
 const threeVoters = 'a:voter b:voter c:voter';
 
 describe('a member that joins', () => {
-  it('becomes a voter by itself, on every member, with the state of the others', async () => {
+  it('is promoted automatically and reaches the same state as the others', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (let i = 0; i < 20; i++) await cluster.outcome(cluster.register(leader, `one-${i}`));
@@ -46,7 +46,7 @@ describe('a member that joins', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('stays a learner where that is asked for, until it is promoted', async () => {
+  it('stays a learner if that is asked for, until it is promoted', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.join('d', { learner: true });
@@ -60,7 +60,7 @@ describe('a member that joins', () => {
     await cluster.stop();
   });
 
-  it('is fed by a snapshot where the log does not reach back any more', async () => {
+  it('gets a snapshot if the log is compacted', async () => {
     const cluster = new MemoryCluster({ logKeepBytes: 4 * 1024, segmentBytes: 64 * 1024 });
     const leader = await started(cluster);
     for (let i = 0; i < 200; i++) await cluster.outcome(cluster.register(leader, `one-${i % 7}`, 2_000));
@@ -74,7 +74,7 @@ describe('a member that joins', () => {
     await cluster.stop();
   });
 
-  it('finds its place again after a crash at any moment of joining', async () => {
+  it('completes the join after a crash at any point', async () => {
     for (const afterMs of [0, 5, 10, 15, 20, 30, 50, 100, 200, 400]) {
       const cluster = new MemoryCluster({ seed: afterMs + 1 });
       await started(cluster);
@@ -90,7 +90,7 @@ describe('a member that joins', () => {
     }
   });
 
-  it('goes on without being told to join once it knows the others', async () => {
+  it('restarts without --join once it knows its peers', async () => {
     const cluster = new MemoryCluster();
     await started(cluster);
     await cluster.join('d');
@@ -104,7 +104,7 @@ describe('a member that joins', () => {
     await cluster.stop();
   });
 
-  it('is not taken in under an id that was removed', async () => {
+  it('cannot use a removed id', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const gone = followerOf(cluster, leader);
@@ -120,8 +120,8 @@ describe('a member that joins', () => {
   });
 });
 
-describe('a change of the members', () => {
-  it('leaves nobody waiting for a removed leader, whatever that had proposed', async () => {
+describe('a membership change', () => {
+  it('settles all pending calls on a removed leader', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const open = new Set<string>();
@@ -134,7 +134,7 @@ describe('a change of the members', () => {
       cluster.register(leader, id).then(over, over);
       await cluster.run(5);
     }
-    // Two ticks, where the member itself stays for a whole election timeout.
+    // Wait two ticks; the member itself stays up for a whole election timeout.
     await cluster.run(100);
     expect([...open]).toEqual([]);
     expect(cluster.member(leader).fatal).toEqual([]);
@@ -142,7 +142,7 @@ describe('a change of the members', () => {
     await cluster.stop();
   });
 
-  it('removes a member, which is told and ends', async () => {
+  it('removes a member, which is notified and exits', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const gone = followerOf(cluster, leader);
@@ -151,7 +151,7 @@ describe('a change of the members', () => {
     for (const id of left) await untilKinds(cluster, id, left.map((one) => `${one}:voter`).join(' '));
     const fatal = await cluster.until('its end', () => cluster.member(gone).fatal[0]);
     expect(String(fatal)).toContain('for good');
-    // It still says whom it knew last.
+    // It still reports the last membership that it knew.
     const known = membershipOf(cluster, gone).members.map(({ memberId }) => memberId);
     expect(known).toEqual(expect.arrayContaining(left));
     await cluster.outcome(cluster.register(leader, 'after'));
@@ -159,7 +159,7 @@ describe('a change of the members', () => {
     await cluster.stop();
   });
 
-  it('removes the leader, which has seen to a successor', async () => {
+  it('removes the leader, which hands over to a successor', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const sent = cluster.clock.monotonicMs();
@@ -191,12 +191,12 @@ describe('a change of the members', () => {
     const expected = cluster.members.map(({ id }) => id).filter((id) => id !== dead);
     expect(kinds(after)).toBe(expected.map((id) => `${id}:voter`).join(' '));
     expect(after.removedIds).toEqual([dead]);
-    // Again: it is so already.
+    // Repeating it is a no-op.
     expect(await cluster.outcome(cluster.replica(leader).admin.changeMembership(order, false))).toEqual(after);
     await cluster.stop();
   });
 
-  it('refuses what would leave too few that are there, unless it is forced', async () => {
+  it('is rejected if it would leave no live majority, unless forced', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const [dead = '', live = ''] = cluster.members.map(({ id }) => id).filter((id) => id !== leader);
@@ -210,7 +210,7 @@ describe('a change of the members', () => {
     await cluster.stop();
   });
 
-  it('finds a member that has moved, and the log learns where it is', async () => {
+  it('records the new address of a member that has moved', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const moved = followerOf(cluster, leader);
@@ -231,7 +231,7 @@ describe('a change of the members', () => {
     await cluster.stop();
   });
 
-  it('comes back by itself where all members have moved and each is told where the others are', async () => {
+  it('recovers when all members have moved and are configured with the new addresses', async () => {
     const cluster = new MemoryCluster();
     await started(cluster);
     await cluster.outcome(cluster.register('a', 'before'));
@@ -247,7 +247,7 @@ describe('a change of the members', () => {
     await cluster.stop();
   });
 
-  it('names what is not possible', async () => {
+  it('names the problem when it is rejected', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const { admin } = cluster.replica(followerOf(cluster, leader));
@@ -288,8 +288,8 @@ describe('a change of the members', () => {
   });
 });
 
-describe('a member that was away while others came and went', () => {
-  it('helps to elect one that its log does not name, where nobody that it names is left', async () => {
+describe('a member that was offline during membership changes', () => {
+  it('votes for a member missing from its log when none that it knows remain', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const away = followerOf(cluster, leader);

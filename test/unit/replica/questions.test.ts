@@ -4,7 +4,7 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 
-it('a part of one member asks the same part of another, and gets no answer if there is none', async () => {
+it('a query reaches the handler on another member, and gets no response if there is none', async () => {
   const cluster = new MemoryCluster();
   const leader = await started(cluster);
   const [follower = '', silent = ''] = othersOf(cluster, leader);

@@ -40,13 +40,13 @@ describe('ReadBarriers', () => {
     expect(done).toEqual(['one: ok', 'two: ok']);
   });
 
-  it('asks patiently where only patient barriers wait, one context at a time', async () => {
+  it('piggybacks if all waiting barriers allow it, one context at a time', async () => {
     const one = watch('one', barriers.patientBarrier());
     barriers.dispatch();
     const two = watch('two', barriers.patientBarrier());
     barriers.dispatch();
     expect(contexts).toEqual([{ member: 'a', boot: 3, counter: 1, patient: true }]);
-    // A barrier that does not wait asks at once, and takes the patient one along.
+    // A regular barrier starts a round at once, which includes the piggybacked one.
     const three = watch('three', barriers.barrier());
     barriers.dispatch();
     expect(contexts[1]).toEqual({ member: 'a', boot: 3, counter: 2 });
@@ -58,7 +58,7 @@ describe('ReadBarriers', () => {
     expect(done).toEqual(['three: ok', 'two: ok', 'one: ok']);
   });
 
-  it('leaves its rounds to the others while a patient context is under way', () => {
+  it('does not count a piggybacked round toward the in-flight limit', () => {
     barriers.patientBarrier().catch(() => undefined);
     barriers.dispatch();
     for (let i = 0; i < 6; i++) {
@@ -68,7 +68,7 @@ describe('ReadBarriers', () => {
     expect(contexts).toHaveLength(1 + 4);
   });
 
-  it('takes no word of a round that was asked for before a restart', async () => {
+  it('ignores the confirmation of a round from before a restart', async () => {
     const one = watch('one', barriers.barrier());
     barriers.dispatch();
     barriers.restart();
@@ -93,7 +93,7 @@ describe('ReadBarriers', () => {
     expect(contexts.map(({ counter }) => counter)).toEqual([1, 2]);
   });
 
-  it('asks again under a new context after a void round', () => {
+  it('retries with a new context after an aborted round', () => {
     void watch('one', barriers.barrier());
     barriers.dispatch();
     barriers.voided({ member: 'a', boot: 3, counter: 1 });
@@ -101,7 +101,7 @@ describe('ReadBarriers', () => {
     expect(contexts.map(({ counter }) => counter)).toEqual([1, 2]);
   });
 
-  it('fails with NO_LEADER at the deadline, also while a round never answers', async () => {
+  it('fails with NO_LEADER at the deadline, even while a round never answers', async () => {
     const one = watch('one', barriers.barrier());
     barriers.dispatch();
     barriers.tick(9);
@@ -111,7 +111,7 @@ describe('ReadBarriers', () => {
     expect(done).toEqual(['one: NO_LEADER']);
   });
 
-  it('is not blocked by rounds whose answers were lost', async () => {
+  it('is not blocked by rounds whose responses were lost', async () => {
     for (let i = 0; i < 4; i++) {
       void watch('lost', barriers.barrier());
       barriers.dispatch();
@@ -122,7 +122,7 @@ describe('ReadBarriers', () => {
     expect(contexts).toHaveLength(5);
   });
 
-  it('waits for a revision, and says MEMBER_BEHIND at the deadline', async () => {
+  it('waits for a revision, and reports MEMBER_BEHIND at the deadline', async () => {
     barriers.applied(4, 20);
     await watch('past', barriers.revision(20));
     const soon = watch('soon', barriers.revision(21));
@@ -134,14 +134,14 @@ describe('ReadBarriers', () => {
     expect(done).toEqual(['past: ok', 'soon: ok', 'never: MEMBER_BEHIND']);
   });
 
-  it('ends all with the error given', async () => {
+  it('rejects all waiters with the given error', async () => {
     const all = [watch('barrier', barriers.barrier()), watch('revision', barriers.revision(5))];
     barriers.failAll(new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 1 }));
     await Promise.all(all);
     expect(done.toSorted()).toEqual(['barrier: MEMBER_FENCED', 'revision: MEMBER_FENCED']);
   });
 
-  it('refuses a wait above its bound', async () => {
+  it('rejects a wait above its limit', async () => {
     for (let i = 0; i < 65_536; i++) barriers.barrier().catch(() => undefined);
     await watch('too many', barriers.barrier());
     expect(done).toEqual(['too many: OVERLOADED']);

@@ -64,15 +64,15 @@ async function expectDamagedByEach(damage: (medium: MemoryStateMedium, pair: Sto
 }
 
 describe('a stored registry', () => {
-  it('loads as it was', async () => {
+  it('loads unchanged', async () => {
     await expect(load(await stored())).resolves.toBeInstanceOf(RegistryState);
   });
 
-  it('is damaged, and no fault of the code, where any one record is gone', async () => {
+  it('is reported as corrupt, not as a bug, if any record is missing', async () => {
     await expectDamagedByEach((medium, { key }) => medium.loseRecords([key]));
   });
 
-  it('is damaged where any one record stands at the place of the one behind it', async () => {
+  it('is reported as corrupt if any record overwrites the next one', async () => {
     await expectDamagedByEach((medium, { key }, all) => {
       const next = all[(all.findIndex((pair) => pair.key === key) + 1) % all.length];
       if (next !== undefined) medium.misdirect(key, next.key);

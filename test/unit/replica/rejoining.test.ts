@@ -38,7 +38,7 @@ async function untilBack(cluster: MemoryCluster, id: string, former: string = id
 }
 
 describe('a member that has lost its directory', () => {
-  it('is refused without `rejoin`', async () => {
+  it('is rejected without `rejoin`', async () => {
     const cluster = new MemoryCluster();
     const lost = followerOf(cluster, await started(cluster));
     await loses(cluster, lost);
@@ -47,7 +47,7 @@ describe('a member that has lost its directory', () => {
     await cluster.stop().catch(() => undefined);
   });
 
-  it('takes its own place as a new member, with all that was written, and keeps its new id', async () => {
+  it('rejoins with all data under a new id, which it keeps', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const leader = await started(cluster);
     const lost = followerOf(cluster, leader);
@@ -68,7 +68,7 @@ describe('a member that has lost its directory', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('may lose one directory after the other: no id comes twice, and no former member stays', async () => {
+  it('can rejoin repeatedly without reusing an id or leaving former members behind', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const lost = followerOf(cluster, await started(cluster));
     await loses(cluster, lost);
@@ -100,7 +100,7 @@ describe('a member that has lost its directory', () => {
     }
   });
 
-  it('comes back beside another one, as long as a majority is left', async () => {
+  it('rejoins together with another member while a majority remains', async () => {
     const cluster = new MemoryCluster({ ids: ['a', 'b', 'c', 'd', 'e'], rejoins: true });
     const leader = await started(cluster);
     const [one = '', other = ''] = othersOf(cluster, leader);
@@ -132,7 +132,7 @@ describe('a member that has lost its directory', () => {
     await cluster.stop();
   });
 
-  it('is not taken in again once an operator has removed it', async () => {
+  it('cannot rejoin after an operator has removed it', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const leader = await started(cluster);
     const gone = followerOf(cluster, leader);
@@ -146,8 +146,8 @@ describe('a member that has lost its directory', () => {
   });
 });
 
-describe('a cluster whose members join again by themselves', () => {
-  it('waits for an operator where a majority has lost its directories, and forms no other', async () => {
+describe('a cluster with automatic rejoin', () => {
+  it('waits for an operator instead of bootstrapping if a majority lost their directories', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const leader = await started(cluster);
     const { clusterId } = cluster.replica(leader);
@@ -162,7 +162,7 @@ describe('a cluster whose members join again by themselves', () => {
     await cluster.stop();
   });
 
-  it('forms as ever where all directories are empty, at whatever times the members start', async () => {
+  it('bootstraps normally from empty directories with staggered starts', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     for (const id of ['c', 'a', 'b']) {
       await cluster.start(id);
@@ -174,7 +174,7 @@ describe('a cluster whose members join again by themselves', () => {
     await cluster.stop();
   });
 
-  it('forms a new one where the last directories are lost while a member waits to join again', async () => {
+  it('bootstraps again if the last directories are lost while a member waits to rejoin', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const leader = await started(cluster);
     const { clusterId } = cluster.replica(leader);
@@ -189,7 +189,7 @@ describe('a cluster whose members join again by themselves', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('takes in an empty member that was there before the others', async () => {
+  it('admits an empty member that started before the others', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const lost = followerOf(cluster, await started(cluster));
     for (const { id } of cluster.members) cluster.kill(id);

@@ -5,7 +5,7 @@ import { RegistryState } from '../../../src/core/state-machine/registry-state.ts
 import { othersOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
-/** What became of a call: '' while it is open. */
+/** Tracks the outcome of a call; '' while it is pending. */
 function watched(call: Promise<unknown>): () => string {
   let outcome = '';
   call.then(
@@ -20,7 +20,7 @@ function watched(call: Promise<unknown>): () => string {
 }
 
 describe('a serving member', () => {
-  it('goes on when a read meets a link to the leader that has just broken', async () => {
+  it('survives a read over a link to the leader that has just broken', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const reader = must(othersOf(cluster, leader)[0], 'a follower');
@@ -31,7 +31,7 @@ describe('a serving member', () => {
     await cluster.stop();
   });
 
-  it('settles every call when it stops, whatever it waits for', async () => {
+  it('settles all pending calls when it stops', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = must(othersOf(cluster, leader)[0], 'a follower');
@@ -51,7 +51,7 @@ describe('a serving member', () => {
     expect(outcomes.map((outcome) => outcome())).toEqual([...each, ...each, 'OUTCOME_UNKNOWN']);
   });
 
-  it('ends within its grace on a disk that hangs, also when it is told to twice', async () => {
+  it('stops within its grace period on a hung disk, even if stopped twice', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const release = await cluster.holdLog(leader);
@@ -63,12 +63,12 @@ describe('a serving member', () => {
     expect(first()).toContain('does not answer within 300 ms');
     expect(second()).toBe(first());
     expect(write()).not.toBe('');
-    // Its port is free: another life could listen there.
+    // Its port is free for the next start.
     expect(cluster.network.find(leader, 1)).toBeUndefined();
     release();
   });
 
-  it('loads no further record once it is told to stop, and has them all at its next start', async () => {
+  it('aborts loading when it is stopped, and has all records at the next start', async () => {
     let onRecord = (): void => undefined;
     class Counted extends RegistryState {
       override addLoaded(key: string, value: Uint8Array): void {
@@ -97,7 +97,7 @@ describe('a serving member', () => {
     await cluster.stop();
   });
 
-  it('stops while it forms, and while it recovers, and leaves nothing open or listening', async () => {
+  it('stops during bootstrap or recovery without leaving anything open', async () => {
     const cluster = new MemoryCluster();
     await cluster.start('a');
     await cluster.run(500);
@@ -120,12 +120,12 @@ describe('a serving member', () => {
     expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
   });
 
-  it('acknowledges no renewal with the answers that lay in its sockets while it stood still', async () => {
+  it('does not confirm a renewal with responses buffered during a stall', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     await cluster.outcome(cluster.execute(leader, { kind: 'grant-lease', ttlMs: 1_000 }));
     const renewal = watched(cluster.replica(leader).renew([1]));
-    // The round goes out; its answers wait for a process that stands still, while the others elect a leader.
+    // The round is sent. Its responses are buffered while the process is stalled and the others elect a leader.
     cluster.clock.advance(1);
     cluster.freeze(leader);
     await cluster.run(6_000);
@@ -138,7 +138,7 @@ describe('a serving member', () => {
     await cluster.stop();
   });
 
-  it('says the whole age after it stood still, whatever lay in its sockets', async () => {
+  it('includes a stall in the reported age, despite buffered responses', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = must(othersOf(cluster, leader)[0], 'a follower');
@@ -153,7 +153,7 @@ describe('a serving member', () => {
     await cluster.stop();
   });
 
-  it('takes a snapshot while its log is slow, with applied entries that are not flushed yet', async () => {
+  it('installs a snapshot while its log is slow and applied entries are unflushed', async () => {
     const cluster = new MemoryCluster({ logKeepBytes: 64 * 1024, segmentBytes: 256 * 1024 });
     const leader = await started(cluster);
     const behind = must(othersOf(cluster, leader)[0], 'a follower');

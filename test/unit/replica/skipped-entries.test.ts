@@ -19,7 +19,7 @@ import { started } from './cluster-helpers.ts';
 
 const ids = ['a', 'b', 'c'];
 
-/** A record for each command; the fault of the members that `fails` names is met after the first change. */
+/** A table with one record per command. If `fails` is true, the fault occurs after the first change. */
 function notes(fails: () => boolean): Table<{ id: string; value: string }, object> {
   return {
     name: 'notes',
@@ -132,7 +132,7 @@ class FaultyCluster {
 }
 
 describe('an entry that members cannot apply', () => {
-  it('is skipped by all that name it: they have equal states, also after a restart without the setting', async () => {
+  it('is skipped consistently when configured, even after a restart without the setting', async () => {
     const faulty = new FaultyCluster();
     const { cluster } = faulty;
     const entry = await faulty.trapped();
@@ -160,7 +160,7 @@ describe('an entry that members cannot apply', () => {
     await cluster.stop();
   });
 
-  it('ends them at each start if the setting has another hash', async () => {
+  it('crashes them at each start if the setting has the wrong hash', async () => {
     const faulty = new FaultyCluster();
     const entry = await faulty.trapped();
     const other = { ...entry, hash: '0123456789abcdef' };
@@ -177,7 +177,7 @@ describe('an entry that members cannot apply', () => {
     }
   });
 
-  it('is skipped along with a repeat of it: the error at the repeat names both', async () => {
+  it('is skipped together with its retry, whose error names both entries', async () => {
     const faulty = new FaultyCluster();
     const { cluster } = faulty;
     const first = await faulty.trapped(2);
@@ -191,7 +191,7 @@ describe('an entry that members cannot apply', () => {
     await cluster.stop();
   });
 
-  it('is named by the error also if it cannot be decoded', () => {
+  it('is named by the error even if it cannot be decoded', () => {
     const skipped = new SkippedEntries({} as SkippedEntriesOptions);
     const entry = { index: 1, term: 1, hash: '0123456789abcdef', data: Buffer.from([1, 2, 3]) };
     expect(() => skipped.apply(new RegistryState(), entry)).toThrow(
@@ -199,7 +199,7 @@ describe('an entry that members cannot apply', () => {
     );
   });
 
-  it('is not lost while a member that has applied it is heard: the others take its state', async () => {
+  it('is kept if a reachable member has applied it: the others fetch its state', async () => {
     const faulty = new FaultyCluster(['a', 'b'], ['c']);
     const { cluster } = faulty;
     const entry = await faulty.trapped();
@@ -214,7 +214,7 @@ describe('an entry that members cannot apply', () => {
     await cluster.stop();
   });
 
-  it('is not lost either if those that have applied it have forgotten their state hash there', async () => {
+  it('is kept even if the members that applied it no longer have the hash at that index', async () => {
     const able = ['c', 'd', 'e'];
     const faulty = new FaultyCluster(['a', 'b'], able);
     const { cluster } = faulty;
@@ -232,7 +232,7 @@ describe('an entry that members cannot apply', () => {
     await cluster.stop();
   });
 
-  it('fences a member that has applied it unheard, which then takes the state of the leader', async () => {
+  it('fences a member that applied it while unreachable, which then fetches the state of the leader', async () => {
     const faulty = new FaultyCluster(['a', 'b'], ['c']);
     const { cluster } = faulty;
     const entry = await faulty.trapped();

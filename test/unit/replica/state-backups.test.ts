@@ -1,4 +1,4 @@
-// A backup holds everything acknowledged before it was asked for, and nothing that its member must not vouch for.
+// A backup contains everything acknowledged before the request, and is rejected if the member cannot vouch for it.
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { FullDisk } from '../../../src/core/replica/serving/full-disk.ts';
@@ -34,7 +34,7 @@ async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHe
 }
 
 describe('a backup of a follower', () => {
-  it('holds what was acknowledged elsewhere just before, and says where it comes from', async () => {
+  it('contains writes just acknowledged elsewhere, and records its origin', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const follower = followerOf(cluster, leader);
@@ -52,7 +52,7 @@ describe('a backup of a follower', () => {
     await cluster.stop();
   });
 
-  it('is of one moment, whatever is written while it is read', async () => {
+  it('is a consistent snapshot despite concurrent writes', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (let i = 0; i < 30; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 50_000));
@@ -101,8 +101,8 @@ describe('a backup in an emergency', () => {
   });
 });
 
-describe('a member refuses a backup', () => {
-  it('beyond two at a time, until one has ended, also in the middle', async () => {
+describe('a member rejects a backup', () => {
+  it('while two are running, until one completes or is cancelled', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     const open = [1, 2].map(() => cluster.replica(leader).backup(version));
@@ -124,7 +124,7 @@ describe('a member refuses a backup', () => {
     await cluster.stop();
   });
 
-  it('that it has begun, when it stops', async () => {
+  it('in progress when it stops', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     for (let i = 0; i < 30; i++) await cluster.outcome(cluster.register(leader, `i-${i}`, 50_000));

@@ -13,22 +13,22 @@ describe('judgeHashes', () => {
   const judge = (hashes: Record<string, string>, voters: number): unknown =>
     judgeHashes(new Map(Object.entries(hashes)), voters);
 
-  it('is open while fewer than a majority have answered alike', () => {
+  it('is undecided until a majority agrees', () => {
     expect(judge({ a: 'x' }, 3)).toEqual({ kind: 'open' });
     expect(judge({ a: 'x', b: 'y' }, 3)).toEqual({ kind: 'open' });
   });
 
-  it('agrees where a majority is alike and none differs', () => {
+  it('is agreed if a majority matches and none differs', () => {
     expect(judge({ a: 'x', b: 'x' }, 3)).toEqual({ kind: 'agreed', hash: 'x' });
     expect(judge({ a: 'x' }, 1)).toEqual({ kind: 'agreed', hash: 'x' });
   });
 
-  it('names who differs from a majority', () => {
+  it('names the members that differ from the majority', () => {
     expect(judge({ a: 'x', b: 'y', c: 'x' }, 3)).toEqual({ kind: 'odd', members: ['b'], hash: 'x' });
     expect(judge({ a: 'y', b: 'x', c: 'x', d: 'z', e: 'x' }, 5)).toMatchObject({ kind: 'odd', members: ['a', 'd'] });
   });
 
-  it('is split where all have answered and no majority is alike', () => {
+  it('is split if all have responded and no hash has a majority', () => {
     expect(judge({ a: 'x', b: 'y', c: 'z' }, 3)).toEqual({ kind: 'split' });
     expect(judge({ a: 'x', b: 'y' }, 2)).toEqual({ kind: 'split' });
   });

@@ -1,4 +1,4 @@
-// All members would run out of memory at the same entry: the leader refuses what would add to a full registry.
+// All members would run out of memory at the same entry: the leader rejects what would add to a full registry.
 import { expect, it } from 'vitest';
 import { growthBounds } from '../../../src/core/replica/refusals.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
@@ -7,7 +7,7 @@ import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, refusalOf, started } from './cluster-helpers.ts';
 
-it('a full registry refuses what adds to it, on every member, and takes removals', async () => {
+it('a full registry rejects growth on every member, but accepts removals', async () => {
   const stateBytesMax = 64 * 1024;
   const cluster = new MemoryCluster({ stateBytesMax });
   const leader = await started(cluster);
@@ -26,7 +26,7 @@ it('a full registry refuses what adds to it, on every member, and takes removals
   await cluster.stop();
 });
 
-/** Members whose states say that they have so many leases or services. */
+/** Members whose states say that they have this many leases or services. */
 function clusterOf(said: { leases?: number; services?: number }): MemoryCluster {
   class FullState extends RegistryState {
     override counts(): ReturnType<Registry['counts']> {
@@ -36,7 +36,7 @@ function clusterOf(said: { leases?: number; services?: number }): MemoryCluster 
   return new MemoryCluster({ createState: () => new FullState() });
 }
 
-it('a registry with leasesMax leases grants no further one, on every member, and takes everything else', async () => {
+it('a registry with leasesMax leases grants no further one, on every member, and accepts everything else', async () => {
   const said = { leases: 0 };
   const cluster = clusterOf(said);
   const leader = await started(cluster);
@@ -64,7 +64,7 @@ it('a registry with leasesMax leases grants no further one, on every member, and
   await cluster.stop();
 });
 
-it('a registry with servicesMax services takes no instance of a further one', async () => {
+it('a registry with servicesMax services rejects instances of a new service', async () => {
   const said = { services: growthBounds.servicesMax - 1 };
   const cluster = clusterOf(said);
   const leader = await started(cluster);

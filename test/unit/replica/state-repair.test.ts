@@ -32,7 +32,7 @@ const damages: readonly (readonly [string, (medium: MemoryStateMedium) => void])
 ];
 
 describe.each(damages)('a member with %s', (_name, damage) => {
-  it('serves nothing until the leader has sent its state, and then the same as all', async () => {
+  it('serves nothing until it has the state of the leader, then matches the others', async () => {
     const cluster = new MemoryCluster(shortLog);
     const follower = followerOf(cluster, await started(cluster));
     damage(await killed(cluster, follower, 300));
@@ -65,7 +65,7 @@ describe.each(damages)('a member with %s', (_name, damage) => {
     await cluster.stop();
   });
 
-  it('makes it again by itself where it is alone and the log is whole', async () => {
+  it('rebuilds the state from a complete log as the only voter', async () => {
     const cluster = new MemoryCluster({ ids: ['a'] });
     await started(cluster);
     damage(await killed(cluster, 'a', 20));
@@ -76,7 +76,7 @@ describe.each(damages)('a member with %s', (_name, damage) => {
     await cluster.stop();
   });
 
-  it('refuses to start, and removes nothing, where nobody has what is missing', async () => {
+  it('fails to start, and removes nothing, if the data cannot be recovered', async () => {
     const cluster = new MemoryCluster({ ids: ['a'], ...shortLog });
     await started(cluster);
     damage(await killed(cluster, 'a', 300));
@@ -89,7 +89,7 @@ describe.each(damages)('a member with %s', (_name, damage) => {
 });
 
 describe('a member whose state differs from the majority', () => {
-  /** A follower whose memory is wrong once, of 300 instances. */
+  /** A cluster with 300 instances and a follower whose state has diverged. */
   async function odd(): Promise<{ cluster: MemoryCluster; follower: string; lie: { index: number } }> {
     const lie = { index: Number.POSITIVE_INFINITY };
     const wrong = { member: '' };
@@ -118,7 +118,7 @@ describe('a member whose state differs from the majority', () => {
     await cluster.stop();
   });
 
-  it('serves only once the mark on its disk is gone, which would make it begin again after a restart', async () => {
+  it('serves only after its fence marker is removed from disk', async () => {
     const { cluster, follower, lie } = await odd();
     lie.index = Number.POSITIVE_INFINITY;
     const removal = cluster.member(follower).disk.holdNext('remove', 'fenced');
@@ -166,7 +166,7 @@ it('a learner whose state differs from the voters fences itself, and then takes 
   await cluster.stop();
 });
 
-/** Its hash is another one from an index on. */
+/** A state that reports a wrong hash from some index on. */
 class LyingState extends RegistryState {
   readonly #from: () => number | false;
   constructor(from: () => number | false) {
@@ -189,7 +189,7 @@ async function startedWithoutState(): Promise<{ readonly cluster: MemoryCluster;
   return { cluster, follower };
 }
 
-it('a member that gets its state back keeps the log that is not on its disk yet', async () => {
+it('a member that restores its state keeps log entries that are not yet durable', async () => {
   const { cluster, follower } = await startedWithoutState();
   const release = await cluster.holdLog(follower);
   const [other = ''] = othersOf(cluster, follower);
@@ -204,7 +204,7 @@ it('a member that gets its state back keeps the log that is not on its disk yet'
   await cluster.stop();
 });
 
-it('a member whose disk fails as it takes its state back ends, and gets it at the next start', async () => {
+it('a member exits if its disk fails during a restore, and recovers at the next start', async () => {
   const { cluster, follower } = await startedWithoutState();
   cluster.member(follower).disk.failNext('sync', 'state/CURRENT-STATE.new', 'EIO');
   const { fatal } = cluster.member(follower);

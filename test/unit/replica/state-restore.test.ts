@@ -3,7 +3,7 @@ import { StateRestore, type StateRestoreOptions } from '../../../src/core/replic
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { StagedState } from '../../../src/core/storage/state/state-store.ts';
 
-it('refuses a state that ends before the first entry that the member will be given', async () => {
+it('rejects a snapshot that would leave a gap before the next entry to apply', async () => {
   // Its own state, which differed from the majority's, had ended at 388.
   const found = { membership: { voters: [{ id: 'a' }] }, baseIndex: 13, appliedIndex: 388, commit: 390 };
   const activate = (): Promise<never> => Promise.reject(new Error('taken'));

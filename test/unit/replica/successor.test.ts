@@ -13,7 +13,7 @@ function memberOf(memberId: string, clusterId: string, replaces = ''): FormState
   return { ...named, initialMembers: members, members, levels: supportedLevels };
 }
 
-/** Member a of a cluster, among others that say what the test has them say. */
+/** Member a of a cluster, with scripted responses from its peers. */
 class Watching {
   readonly clock = new ManualClock();
   readonly says = new Map<string, FormState>();
@@ -58,7 +58,7 @@ class Watching {
 }
 
 describe('a member whose cluster was replaced', () => {
-  it('ends without a leader, and says which cluster to join', async () => {
+  it('exits if it has no leader, and names the cluster to join', async () => {
     const watching = new Watching(memberOf('a', 'old'));
     watching.hasLeader = false;
     await watching.pass(30);
@@ -69,7 +69,7 @@ describe('a member whose cluster was replaced', () => {
     expect(watching.ended).toContain('start it with an empty one');
   });
 
-  it('goes on with a leader, and tells the operator once a minute while both run', async () => {
+  it('keeps running if it has a leader, and warns once a minute while both clusters run', async () => {
     const watching = new Watching(memberOf('a', 'old'));
     watching.says.set('b', memberOf('b', 'new', 'old'));
     watching.says.set('c', memberOf('c', 'old'));
@@ -82,7 +82,7 @@ describe('a member whose cluster was replaced', () => {
   });
 });
 
-it('a member of the new cluster tells the operator if the former one runs, and goes on', async () => {
+it('a member of the new cluster tells the operator if the former one runs, and continues', async () => {
   const watching = new Watching(memberOf('a', 'new', 'old'));
   watching.says.set('b', memberOf('b', 'new', 'old'));
   await watching.pass(61);

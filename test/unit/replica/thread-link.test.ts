@@ -71,7 +71,7 @@ async function read(body: AsyncIterable<Uint8Array>): Promise<string[]> {
 }
 
 describe('ThreadLink', () => {
-  it('says what is told in one step as one batch, with its bytes, in order', async () => {
+  it('sends the notifications of one microtask as one ordered batch with their bytes', async () => {
     here.tell('a', 'one');
     here.tell('b', '');
     here.tell('c', 'three');
@@ -80,7 +80,7 @@ describe('ThreadLink', () => {
     expect(there.batches).toEqual([3]);
   });
 
-  it('keeps the order of tells and questions, both ways at once', async () => {
+  it('preserves the order of notifications and requests in both directions', async () => {
     here.tell('a', '1');
     const first = here.link.ask('first');
     there.tell('x', '9');
@@ -105,7 +105,7 @@ describe('ThreadLink', () => {
     [new InvariantError('index: is 3, expected 4'), InvariantError],
     [new TypeError('other'), Error],
     [Object.assign(new Error('listen EADDRINUSE'), { code: 'EADDRINUSE', syscall: 'listen' }), Error],
-  ])('brings an error back as what it is: %s', async (error, type) => {
+  ])('preserves the class of an error: %s', async (error, type) => {
     there.answer = () => Promise.reject(error);
     const failure: unknown = await here.link.ask('x').catch((thrown: unknown) => thrown);
     expect(failure).toBeInstanceOf(type);
@@ -116,7 +116,7 @@ describe('ThreadLink', () => {
     if (error instanceof RollcallError) expect(failure).toMatchObject({ reason: 'NOT_SERVING', retryAfterMs: 500 });
   });
 
-  it('carries a body piece by piece, as it is asked for', async () => {
+  it('streams a body on demand', async () => {
     let ended = 0;
     let made = 0;
     async function* counted(): AsyncGenerator<Uint8Array> {
@@ -133,7 +133,7 @@ describe('ThreadLink', () => {
     expect([made, ended]).toEqual([3, 1]);
   });
 
-  it('lets go of a body that is left in the middle, and passes on what it throws', async () => {
+  it('releases a partly read body, and propagates its errors', async () => {
     let ended = 0;
     const left = there.link.body(here.link.offer(pieces(['one', 'two'], () => ended++)));
     await left.next();
@@ -147,7 +147,7 @@ describe('ThreadLink', () => {
     await expect(read(there.link.body(here.link.offer(broken())))).rejects.toMatchObject({ kind: 'io', file: 'state' });
   });
 
-  it('lets go of a body that nobody has read', () => {
+  it('releases an unread body', () => {
     let isLeft = false;
     const iterator = { next: () => Promise.reject(new Error('read')), return: () => Promise.resolve(leave()) };
     const leave = (): IteratorResult<Uint8Array> => {
@@ -158,7 +158,7 @@ describe('ThreadLink', () => {
     expect(isLeft).toBe(true);
   });
 
-  it('ends open questions when it is closed, and takes none after', async () => {
+  it('rejects pending and later requests when closed', async () => {
     there.answer = () => new Promise(() => undefined);
     const open = here.link.ask('x');
     here.link.close(new Error('the thread ended'));
@@ -167,7 +167,7 @@ describe('ThreadLink', () => {
     here.tell('a', 'lost');
   });
 
-  it('hands what a handler throws to its owner', async () => {
+  it('reports handler errors to its owner', async () => {
     here.link.tell(() => ({ name: 'bad', data: { at: 5, length: 5 } }));
     await here.link.ask('behind it');
     expect(there.fatal).toMatchObject([{ name: 'InvariantError', message: 'bytes 5+5 of a batch of 0' }]);

@@ -27,7 +27,7 @@ function tickedThere(): void {
 }
 
 describe('TickGate', () => {
-  it('passes ticks of the other side on, each after the sockets of this turn', () => {
+  it('relays each tick after the sockets of the turn are read', () => {
     for (let i = 0; i < 3; i++) {
       clock.advance(50);
       tickedThere();
@@ -39,7 +39,7 @@ describe('TickGate', () => {
     expect(ticks.map(({ atMs }) => atMs)).toEqual([50, 100, 150]);
   });
 
-  it('makes none shorter than its length, also where they come close together', () => {
+  it('never shortens a tick, even if ticks arrive close together', () => {
     clock.advance(70);
     tickedThere();
     clock.advance(20);
@@ -48,7 +48,7 @@ describe('TickGate', () => {
     expect(ticks.map(({ atMs }) => atMs)).toEqual([70, 120]);
   });
 
-  it('makes none of its own: while the other side stands still, so does the time', () => {
+  it('does not tick while the other side is stalled', () => {
     clock.advance(200);
     expect(ticks).toEqual([]);
     tickedThere();
@@ -56,11 +56,11 @@ describe('TickGate', () => {
     expect(ticks).toHaveLength(1);
   });
 
-  it('makes one of all that came while this side stood still, and calls it a stall', () => {
+  it('coalesces the ticks from a local pause into one, flagged as a stall', () => {
     clock.advance(50);
     tickedThere();
     clock.advance(0);
-    // Nothing runs here for 3 s; the other side goes on, and all of its ticks come at once.
+    // Nothing runs here for 3 s; the other side continues, and all of its ticks come at once.
     clock.advance(3_000);
     for (let i = 0; i < 60; i++) tickedThere();
     clock.advance(1_000);
@@ -70,7 +70,7 @@ describe('TickGate', () => {
     ]);
   });
 
-  it('tells a stall before anything that came meanwhile is looked at, once', () => {
+  it('reports a stall once, before buffered messages are processed', () => {
     clock.advance(249);
     gate.heard();
     expect(stalls).toEqual([]);

@@ -1,4 +1,4 @@
-// What is of its own where the two sides of a member run on two threads: each may stand still alone.
+// Behaviour specific to running a member on two threads, either of which may stall alone.
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { ConsensusEvents } from '../../../src/core/replica/consensus/consensus-port.ts';
@@ -23,7 +23,7 @@ function fatal(cluster: MemoryCluster): unknown[] {
 }
 
 describe('members on two threads', () => {
-  it('form, take writes and reads anywhere, and keep what was acknowledged over a restart of all', async () => {
+  it('bootstrap, serve writes and reads, and keep acknowledged writes across a full restart', async () => {
     const cluster = new MemoryCluster({ twoThreads: true });
     await started(cluster);
     for (const { id } of cluster.members) {
@@ -40,7 +40,7 @@ describe('members on two threads', () => {
     expect(fatal(cluster)).toEqual([]);
   });
 
-  it('go on leading through a pause of the serving side that is not too long', async () => {
+  it('keep leadership through a short pause of the serving side', async () => {
     const cluster = new MemoryCluster({ twoThreads: true });
     const { leader, follower } = await started(cluster);
     const { term } = cluster.replica(follower).status();
@@ -53,7 +53,7 @@ describe('members on two threads', () => {
     await cluster.stop();
   });
 
-  it('give up leading when the serving side stands still for too long, and lead again when it is back', async () => {
+  it('step down if the serving side stalls for too long, and can lead again afterwards', async () => {
     const cluster = new MemoryCluster({ twoThreads: true });
     const { leader, follower } = await started(cluster);
     cluster.freeze(leader, 'serving');
@@ -72,13 +72,13 @@ describe('members on two threads', () => {
     expect(fatal(cluster)).toEqual([]);
   });
 
-  it.each(['serving', 'consensus', 'both'] as const)('end no lease for a pause of %s', async (side) => {
+  it.each(['serving', 'consensus', 'both'] as const)('expire no lease because of a pause of %s', async (side) => {
     const cluster = new MemoryCluster({ twoThreads: true });
     const { leader, follower } = await started(cluster);
     await cluster.outcome(cluster.execute(follower, { kind: 'grant-lease', ttlMs: 1_000 }));
     await cluster.run(900);
     cluster.freeze(leader, side);
-    // On its way when the leader stands still: it must count, whichever side it waits on.
+    // This renewal is in flight when the leader stalls. It must count, whichever side it is queued on.
     const renewed = cluster.replica(follower).renew([1]);
     await cluster.run(side === 'serving' ? 1_500 : 450);
     cluster.thaw(leader);
@@ -94,7 +94,7 @@ describe('members on two threads', () => {
     expect(fatal(cluster)).toEqual([]);
   });
 
-  it('say that they know no leader, and stop in time, where the consensus side does not answer any more', async () => {
+  it('report no leader and stop in time if the consensus side hangs', async () => {
     const cluster = new MemoryCluster({ twoThreads: true });
     const { leader } = await started(cluster);
     cluster.freeze(leader, 'consensus');
@@ -126,7 +126,7 @@ describe('members on two threads', () => {
     expect(fatal(cluster)).toEqual([]);
   });
 
-  it('keep the log that follows a snapshot, so that its receiver catches up while writes go on', async () => {
+  it('keep the log that follows a snapshot, so that its receiver catches up while writes continue', async () => {
     const options = { twoThreads: true, logKeepBytes: 64 * 1024, segmentBytes: 64 * 1024 };
     const cluster = new MemoryCluster(options);
     const { leader, follower } = await started(cluster);
@@ -149,7 +149,7 @@ describe('members on two threads', () => {
     await cluster.stop();
   });
 
-  it('end as a whole where the disk of the consensus side fails, by the name of the file', async () => {
+  it('exit on a disk failure of the consensus side, and name the file', async () => {
     const cluster = new MemoryCluster({ twoThreads: true });
     const { follower } = await started(cluster);
     const { disk, fatal: told } = cluster.member(follower);
@@ -161,7 +161,7 @@ describe('members on two threads', () => {
   });
 });
 
-it('both sides let go of a snapshot that the other one refuses unread', async () => {
+it('both sides release a snapshot that the other rejects unread', async () => {
   const refuse = () => Promise.reject(new Error('refused'));
   let inner: ConsensusEvents | undefined;
   const local = { attach: (events: ConsensusEvents) => (inner = events), sendSnapshot: refuse };

@@ -66,7 +66,7 @@ describe('WriteCalls', () => {
     return proposals.at(-1)?.id ?? -1;
   }
 
-  it('gathers what waits into one entry and answers each call with its own result', () => {
+  it('batches waiting calls into one entry, and returns a result for each', () => {
     calls.leaderChanged('a');
     calls.add(command(1_000), 'client', record('one'));
     calls.add(command(2_000), 'client', record('two'));
@@ -79,7 +79,7 @@ describe('WriteCalls', () => {
     expect(calls.open).toBe(0);
   });
 
-  it('cuts entries where applying one would take too long', () => {
+  it('splits entries that would take too long to apply', () => {
     calls.leaderChanged('a');
     const weights = [0.5, 0.4, 0.2, 3, 0, 0.1];
     for (const weight of weights) {
@@ -89,7 +89,7 @@ describe('WriteCalls', () => {
     expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([2, 1, 1, 2]);
   });
 
-  it('proposes nothing that nobody waits for any more', () => {
+  it('does not propose a call after its deadline', () => {
     calls.leaderChanged('a');
     calls.add(command(1_000), 'client', record('late'), { deadlineMs: clock.monotonicMs() + 100 });
     calls.add(command(1_000), 'client', record('in time'), { deadlineMs: clock.monotonicMs() + 101 });
@@ -99,7 +99,7 @@ describe('WriteCalls', () => {
     expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([1]);
   });
 
-  it('hands on how long the caller still waits, and ends what the leader found too late', () => {
+  it('forwards the remaining deadline, and fails a call that expired at the leader', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('a'), { deadlineMs: clock.monotonicMs() + 100 });
     calls.add(command(1_000), 'client', record('b'));
@@ -112,19 +112,19 @@ describe('WriteCalls', () => {
     const late = { ok: false, error: new RollcallError('NOT_PROPOSED', 'too late', { retryAfterMs: 50 }) } as const;
     asks[0]?.onAnswer({ kind: 'executed', outcomes: [late, late] });
     calls.tick(1);
-    // The other goes on: nobody said when its caller leaves.
+    // The other call has no deadline, so it is retried.
     expect(outcomes).toEqual(['a: NOT_PROPOSED']);
     expect(asks).toHaveLength(2);
   });
 
-  it('cuts entries at the bound on commands', () => {
+  it('splits entries at the command limit', () => {
     calls.leaderChanged('a');
     for (let i = 0; i <= writeBounds.batchCommandsMax; i++) calls.add(command(1_000), 'client', record('call'));
     calls.dispatch();
     expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([writeBounds.batchCommandsMax, 1]);
   });
 
-  it('holds back what comes while as many entries as allowed are under way', () => {
+  it('queues calls at the limit of entries in flight', () => {
     calls.leaderChanged('a');
     for (let i = 0; i < writeBounds.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('first'));
@@ -139,7 +139,7 @@ describe('WriteCalls', () => {
     expect(proposals).toHaveLength(writeBounds.proposalsInFlightMax + 1);
   });
 
-  it('stamps batches with the time since the last one, and the first of a leader with none', () => {
+  it('stamps each batch with the time since the previous one, or 0 for a new leader', () => {
     clock.advance(1_000);
     proposeOne('one');
     clock.advance(70);
@@ -153,7 +153,7 @@ describe('WriteCalls', () => {
     expect(proposals.map(({ data }) => decodeBatch(data).elapsedMs)).toEqual([0, 70, 0]);
   });
 
-  it('hands calls to the leader and decodes its answers', () => {
+  it('forwards calls to the leader and decodes its responses', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
@@ -162,7 +162,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: lease-granted']);
   });
 
-  it('says OUTCOME_UNKNOWN where the answer of the leader is lost', () => {
+  it('reports OUTCOME_UNKNOWN if the response of the leader is lost', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
@@ -170,7 +170,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: OUTCOME_UNKNOWN']);
   });
 
-  it('hands a write that takes effect once to the next leader where the answer of one is lost', () => {
+  it('retries an idempotent write at the next leader if the response is lost', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'), { isRepeatable: true });
     calls.dispatch();
@@ -185,13 +185,13 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: lease-granted']);
   });
 
-  it('asks again where a leader does not know itself what became of such a write', () => {
+  it('retries an idempotent write if the leader reports OUTCOME_UNKNOWN', () => {
     const unknown = new RollcallError('OUTCOME_UNKNOWN', 'it may still be applied', { retryAfterMs: 100 });
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('once'), { isRepeatable: true });
     calls.add(command(1_000), 'client', record('plain'));
     calls.dispatch();
-    // Each sort by itself: the first need not wait for what a lost leader may still say of the other.
+    // Idempotent writes are batched separately, so that they need not wait for a lost leader's late response.
     expect(asks.map(({ isRepeatable }) => isRepeatable)).toEqual([true, false]);
     for (const { onAnswer } of asks) onAnswer({ kind: 'executed', outcomes: [{ ok: false, error: unknown }] });
     expect(outcomes).toEqual(['plain: OUTCOME_UNKNOWN']);
@@ -200,7 +200,7 @@ describe('WriteCalls', () => {
     expect(outcomes.slice(1)).toEqual(['once: lease-granted']);
   });
 
-  it('never says that such a write has no effect once a leader was lost with it', () => {
+  it('never reports a definite failure for a write that a lost leader may have proposed', () => {
     const overloaded = new RollcallError('OVERLOADED', 'too many pending writes', { retryAfterMs: 50 });
     const ends: { readonly [How in string]: () => void } = {
       'no leader comes': () => calls.tick(timeoutTicks),
@@ -228,7 +228,7 @@ describe('WriteCalls', () => {
     expect(calls.open).toBe(0);
   });
 
-  it('waits for another leader where the one asked did not take the call', () => {
+  it('waits for another leader if the call was not proposed', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
@@ -241,7 +241,7 @@ describe('WriteCalls', () => {
     expect(asks[1]?.to).toBe('c');
   });
 
-  it('says NO_LEADER at the deadline where nothing was proposed', () => {
+  it('reports NO_LEADER at the deadline if nothing was proposed', () => {
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
     calls.tick(timeoutTicks - 1);
@@ -250,7 +250,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: NO_LEADER']);
   });
 
-  it('says OUTCOME_UNKNOWN at the deadline where it may be in the log', () => {
+  it('reports OUTCOME_UNKNOWN at the deadline if it may be in the log', () => {
     const id = proposeOne('one');
     calls.proposed({ id, result: { accepted: true, index: 5, term: 2 } });
     calls.tick(timeoutTicks);
@@ -259,7 +259,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toHaveLength(1);
   });
 
-  it('proposes again what another leader has overwritten: it can never be applied any more', () => {
+  it('proposes a call again after another leader overwrote its entry', () => {
     const id = proposeOne('one');
     calls.proposed({ id, result: { accepted: true, index: 5, term: 2 } });
     calls.applied(5, 3, [result]);
@@ -268,7 +268,7 @@ describe('WriteCalls', () => {
     expect(proposals).toHaveLength(2);
   });
 
-  it('has room for new proposals although old ones of an earlier time of leading are never applied', () => {
+  it('does not count proposals from an earlier leadership toward the limit', () => {
     calls.leaderChanged('a');
     for (let i = 0; i < writeBounds.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('old'));
@@ -285,7 +285,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['new: lease-granted']);
   });
 
-  it('never hands on what a peer handed to it', () => {
+  it('never forwards a forwarded call', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'peer', record('one'));
     calls.dispatch();
@@ -304,7 +304,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual([]);
   });
 
-  it('refuses the call above its bound as OVERLOADED, and takes one again once there is room', () => {
+  it('rejects calls above the limit as OVERLOADED until there is capacity', () => {
     for (let i = 0; i < writeBounds.callsMax; i++) calls.add(command(1_000), 'client', () => undefined);
     calls.add(command(1_000), 'client', record('too many'));
     expect(outcomes).toEqual(['too many: OVERLOADED']);
@@ -313,7 +313,7 @@ describe('WriteCalls', () => {
     expect(calls.open).toBe(1);
   });
 
-  it('says OUTCOME_UNKNOWN where a snapshot replaced what would have told', () => {
+  it('reports OUTCOME_UNKNOWN if a snapshot covers the proposed entry', () => {
     const id = proposeOne('one');
     calls.proposed({ id, result: { accepted: true, index: 5, term: 2 } });
     calls.replaced(4);
@@ -322,7 +322,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: OUTCOME_UNKNOWN']);
   });
 
-  it('tells a full log apart from a lost leadership', () => {
+  it('distinguishes a full log from lost leadership', () => {
     const id = proposeOne('one');
     calls.proposed({ id, result: { accepted: false, reason: 'uncommitted-full' } });
     expect(outcomes).toEqual(['one: OVERLOADED']);
@@ -333,7 +333,7 @@ describe('WriteCalls', () => {
     expect(asks[0]?.to).toBe('b');
   });
 
-  it('hands a call on again where the leader that it was handed to is stopping: it took nothing', () => {
+  it('forwards a call again if the leader is stopping', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
@@ -343,7 +343,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual([]);
   });
 
-  it('says OUTCOME_UNKNOWN where the answer of the leader cannot be read', () => {
+  it('reports OUTCOME_UNKNOWN if the response of the leader cannot be read', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
@@ -351,7 +351,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['one: OUTCOME_UNKNOWN']);
   });
 
-  it('counts the bytes of calls that are handed on as well, and gives them back with the outcome', () => {
+  it('counts the bytes of forwarded calls until they settle', () => {
     calls.leaderChanged('b');
     const large = new Uint8Array(writeBounds.callBytesMax);
     calls.add(large, 'client', record('large'));
@@ -363,7 +363,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['above: OVERLOADED', 'large: OUTCOME_UNKNOWN']);
   });
 
-  it('keeps an own proposal open past the deadline of calls, until its entry or the leadership decides', () => {
+  it('keeps an internal proposal pending without a deadline, until it is applied or leadership is lost', () => {
     calls.leaderChanged('a');
     for (const name of ['applied', 'lost']) {
       calls.add(command(1_000), 'own', record(name));
@@ -377,7 +377,7 @@ describe('WriteCalls', () => {
     expect(outcomes).toEqual(['applied: lease-granted', 'lost: OUTCOME_UNKNOWN']);
   });
 
-  it('ends every call when the member stops', () => {
+  it('settles every call when the member stops', () => {
     const id = proposeOne('proposed');
     calls.proposed({ id, result: { accepted: true, index: 5, term: 2 } });
     calls.leaderChanged('');

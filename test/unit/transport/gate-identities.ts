@@ -2,7 +2,7 @@ import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import type { PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import type { LocalIdentity } from '../../../src/core/transport/types.ts';
 
-/** Member a, at whose gate the others call. */
+/** The identity of member a, whose gate is under test. */
 export const local: LocalIdentity = {
   clusterId: 'c1',
   memberId: 'a',
@@ -15,7 +15,7 @@ export const local: LocalIdentity = {
   levels: supportedLevels,
 };
 
-/** Where b is, and how it speaks to a. */
+/** The address of b, and the identity that it sends to a. */
 export const b = { memberId: 'b', address: 'h:2', directoryId: 'db' };
 export const fromB: PeerIdentity = {
   clusterId: 'c1',

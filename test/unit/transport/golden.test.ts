@@ -1,5 +1,5 @@
-// What members say to each other, as feature level 1 writes it. Members of two versions talk during an upgrade: a field
-// may be added where older ones pass over it, nothing else may change without a level. `REWRITE=1` writes it anew.
+// The peer wire format at feature level 1. Two versions communicate during an upgrade, so a field may be added if older
+// versions skip it; any other change needs a new level. `REWRITE=1` regenerates the file.
 import { describe, expect, it } from 'vitest';
 import type { Message } from '../../../src/core/raft/types.ts';
 import {
@@ -104,7 +104,7 @@ const batchOf = (message: Message): Uint8Array =>
   Buffer.concat(encodeItems([message], []).flatMap(({ parts }) => parts));
 
 describe('golden files of feature level 1', () => {
-  it('of the wire between members, which is read as it was written', () => {
+  it('match the peer wire format and decode unchanged', () => {
     const kept = golden(
       'wire-v1.hex',
       new Map<string, Uint8Array>([

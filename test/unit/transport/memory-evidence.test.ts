@@ -1,4 +1,4 @@
-// Evidence and redialing where time and links are the test's own: cut and frozen peers, breaks close and apart, waits.
+// Failure detection and redialing on virtual time: partitioned and frozen peers, stream breaks, and backoff.
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import type { Packet } from '../../kit/twins/memory-network.ts';
@@ -25,8 +25,8 @@ async function timed(twin: MemoryTwin, bench: Bench, probe: Promise<ProbeResult>
   return [result, twin.clock.monotonicMs() - startMs];
 }
 
-describe('a probe in the memory of a test', () => {
-  it('takes as long as a connection and an answer', async () => {
+describe('a probe on the in-memory network', () => {
+  it('takes one round trip', async () => {
     const [twin, a, b, bench] = await pair({ delayMs: ({ kind }) => (kind === 'probe' ? 20 : 0) });
     const [open, openMs] = await timed(twin, bench, a.probe(b));
     expect([open, openMs >= 40 && openMs < 60]).toEqual(['open', true]);
@@ -45,12 +45,12 @@ describe('a probe in the memory of a test', () => {
     await twin.kill(b.transport);
     expect((await timed(twin, bench, a.probe(b)))[0]).toBe('silent');
     twin.network.heal(from, to);
-    // Late words of the former ones count for nothing.
+    // Late responses to earlier probes are ignored.
     await twin.pass(5);
     expect((await timed(twin, bench, a.probe(b)))[0]).toBe('refused');
   });
 
-  it('is one at a time to a peer: who asks meanwhile gets the same answer', async () => {
+  it('is shared by concurrent callers', async () => {
     let probes = 0;
     const [twin, a, b, bench] = await pair({
       delayMs: ({ kind, from }) => {
@@ -87,7 +87,7 @@ describe('a probe in the memory of a test', () => {
 });
 
 describe('the end of streams', () => {
-  it('of both directions close together is told once, and once more each time they were open again', async () => {
+  it('in both directions is reported once, and again after each reconnect', async () => {
     const [twin, a, b, bench] = await pair();
     for (let round = 1; round <= 3; round += 1) {
       twin.network.breakStreams('a', 'b');
@@ -98,7 +98,7 @@ describe('the end of streams', () => {
     }
   });
 
-  it('is told where only keepalive finds it, while the peer is silent', async () => {
+  it('is reported when only keepalive detects it', async () => {
     const [twin, a, b, bench] = await pair({ halfOpenMs: 500 });
     twin.network.cut('b', 'a');
     await twin.pass(499);
@@ -110,12 +110,12 @@ describe('the end of streams', () => {
   });
 });
 
-describe('ends that are told', () => {
+describe('StreamEnds', () => {
   it.each([
     ['at once', 0, [true, false]],
     ['within the bound', 100, [true, false]],
     ['after it: the second stream may have died with its peer', 101, [true, true]],
-  ])('second one %s', (_name, afterMs, told) => {
+  ])('decides whether to report a second end %s', (_name, afterMs, told) => {
     const clock = new ManualClock();
     const ends = new StreamEnds(clock, 100);
     const first = ends.ended(3, 3);
@@ -123,7 +123,7 @@ describe('ends that are told', () => {
     expect([first, ends.ended(3, 3)]).toEqual(told);
   });
 
-  it('are those of the present start, each after a stream was opened', () => {
+  it('reports only ends of the current boot, once per opened stream', () => {
     const ends = new StreamEnds(new ManualClock(), 100);
     expect([ends.ended(2, 3), ends.ended(3, 3), ends.ended(3, 3)]).toEqual([false, true, false]);
     ends.opened();
@@ -131,7 +131,7 @@ describe('ends that are told', () => {
   });
 });
 
-describe('dialing again', () => {
+describe('redialing', () => {
   /** When a has dialed b, ms. */
   function dials(): { readonly atMs: number[]; note: (twin: MemoryTwin) => (packet: Packet) => number } {
     const atMs: number[] = [];
@@ -150,7 +150,7 @@ describe('dialing again', () => {
     return [...all, atMs];
   }
 
-  it('begins within 5 ms where the stream had lasted, then waits as ever', async () => {
+  it('starts within 5 ms after a long-lived stream, then backs off', async () => {
     const waits: number[] = [];
     for (let round = 0; round < 10; round += 1) {
       const [twin, a, b, , atMs] = await notedPair();
@@ -170,7 +170,7 @@ describe('dialing again', () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(5 + 2);
   });
 
-  it('is no busy loop where a stream lasts just long enough each time', async () => {
+  it('does not busy-loop if each stream lasts just long enough to reset the backoff', async () => {
     const [twin, a, b, , atMs] = await notedPair();
     for (let round = 0; round < 8; round += 1) {
       await twin.until('connected', () => a.isConnected(b));
@@ -182,7 +182,7 @@ describe('dialing again', () => {
     expect(atMs.length).toBeLessThanOrEqual(8);
   });
 
-  it('makes an attempt anew that leads nowhere for a while after its peer has shown up', async () => {
+  it('restarts a hanging attempt shortly after the peer connects', async () => {
     for (const [ageMs, waitMs, dialed] of [
       [90, 190, 1],
       [90, 215, 2],
@@ -196,7 +196,7 @@ describe('dialing again', () => {
       const bench = new Bench(() => twin);
       bench.open();
       const [a, b] = [await bench.member('a'), await bench.member('b')];
-      // What a says to b is on its way to nowhere; b reaches a.
+      // Packets from a to b are black-holed; b still reaches a.
       twin.network.cut('a', 'b');
       a.transport.setIdentity(identityOf(a), [peerOf(b)]);
       await twin.pass(ageMs);

@@ -1,4 +1,4 @@
-// What only the twin in memory has: links that are cut, batches that come back, delivery by hand, equal runs.
+// Features of the in-memory transport: cut links, replayed batches, manual delivery, deterministic runs.
 import { describe, expect, it } from 'vitest';
 import type { Packet } from '../../kit/twins/memory-network.ts';
 import { Bench } from '../../kit/support/transport/bench.ts';
@@ -15,7 +15,7 @@ async function pair(options: Parameters<typeof memoryTwin>[0] = {}): Promise<[Me
 }
 
 describe('a cut link', () => {
-  it('holds what is sent on it, in order, until it is healed; the other direction goes on', async () => {
+  it('holds what is sent on it, in order, until it is healed; the other direction continues', async () => {
     const [twin, a, b] = await pair();
     twin.network.cut('a', 'b');
     for (const round of [1, 2, 3]) {
@@ -47,7 +47,7 @@ describe('a cut link', () => {
     expect(b.rounds(a)).toEqual([2]);
   });
 
-  it('keeps a process that was killed behind it alive in the eyes of the other, until it is healed', async () => {
+  it('hides the death of a process behind it until it is healed', async () => {
     const [twin, a, b] = await pair();
     twin.network.cut('b', 'a');
     await twin.kill(b.transport);
@@ -58,14 +58,14 @@ describe('a cut link', () => {
   });
 });
 
-describe('batches that come back', () => {
-  it('from an earlier life are refused or dropped, and never handed on', async () => {
+describe('replayed batches', () => {
+  it('from an earlier boot are rejected or dropped, never delivered', async () => {
     const [twin, a, b, bench] = await pair({ archiveMax: 100 });
     a.beat(b, 1);
     b.beat(a, 2);
     await twin.until('both', () => a.rounds(b).length === 1 && b.rounds(a).length === 1);
     const archive = [...twin.network.archive];
-    // Of each member the first batch of its stream, which is identity alone, and a heartbeat.
+    // Two batches per member: the opening one with only its identity, and a heartbeat.
     expect(archive).toHaveLength(4);
     await twin.kill(b.transport);
     const next = await bench.member('b', { boot: 2, port: b.port });
@@ -83,7 +83,7 @@ describe('batches that come back', () => {
     await bench.connected(a, next);
   });
 
-  it('within one life arrive twice: the one thing that a simulation may want and a stream never does', async () => {
+  it('from the same boot are delivered twice, unlike on a real stream', async () => {
     const [twin, a, b] = await pair({ archiveMax: 1 });
     a.beat(b, 1);
     await twin.until('the batch', () => b.rounds(a).length === 1);
@@ -95,7 +95,7 @@ describe('batches that come back', () => {
 });
 
 describe('streams', () => {
-  it('that break lose what is under way, tell both ends, and are dialed again', async () => {
+  it('that break lose what is in flight, tell both ends, and are dialed again', async () => {
     const [twin, a, b] = await pair({ delayMs: () => 10 });
     a.beat(b, 1);
     await twin.pass(5);
@@ -107,7 +107,7 @@ describe('streams', () => {
     expect(b.rounds(a)).toEqual([]);
   });
 
-  it('of different links overtake each other by their delays, and never themselves', async () => {
+  it('of different links are reordered by delays, but each keeps its own order', async () => {
     const delays = [30, 1, 20, 5];
     let asked = 0;
     const twin = memoryTwin({
@@ -138,7 +138,7 @@ describe('streams', () => {
     expect(order.slice(0, 8)).not.toEqual(order.slice(8));
   });
 
-  it('lose single packets where a simulation asks for it', async () => {
+  it('lose single packets if a simulation asks for it', async () => {
     let batches = 0;
     const [twin, a, b] = await pair({ loses: ({ from, kind }) => from === 'a' && kind === 'batch' && ++batches === 3 });
     for (const round of [1, 2, 3]) {
@@ -149,8 +149,8 @@ describe('streams', () => {
   });
 });
 
-describe('delivery by hand', () => {
-  it('moves nothing but what it is told to, in any order between streams', async () => {
+describe('manual delivery', () => {
+  it('delivers only the chosen packets, in any order across streams', async () => {
     const twin = memoryTwin({ manual: true });
     const bench = new Bench(() => twin);
     bench.open();
@@ -176,7 +176,7 @@ describe('delivery by hand', () => {
   });
 });
 
-describe('one seed', () => {
+describe('a seed', () => {
   async function trace(): Promise<string[]> {
     const lines: string[] = [];
     const twin = memoryTwin({
@@ -200,15 +200,15 @@ describe('one seed', () => {
     return lines;
   }
 
-  it('gives one run', async () => {
+  it('determines the run', async () => {
     const first = await trace();
     expect(first.length).toBeGreaterThan(100);
     expect(await trace()).toEqual(first);
   });
 });
 
-describe('dialing a peer that is not there', () => {
-  it('waits from 20 ms up to 500 ms, by half at random, and dials at once when the peer does', async () => {
+describe('dialing a peer that is down', () => {
+  it('backs off from 20 to 500 ms with jitter, and dials at once when the peer connects', async () => {
     const dialedMs: number[] = [];
     const twin = memoryTwin({
       delayMs: ({ from, kind }) => {
@@ -226,7 +226,7 @@ describe('dialing a peer that is not there', () => {
     const wholes = [20, 40, 80, 160, 320, 500, 500, 500, 500];
     wholes.forEach((whole, at) => {
       expect(waits[at]).toBeGreaterThanOrEqual(whole / 2);
-      // A few milliseconds are the way to where nobody is and back.
+      // Allow a few milliseconds for the round trip of the failed attempt.
       expect(waits[at]).toBeLessThanOrEqual(whole + 5);
     });
     expect(new Set(waits.slice(5)).size).toBeGreaterThan(2);
@@ -243,7 +243,7 @@ describe('dialing a peer that is not there', () => {
     expect(twin.clock.monotonicMs() - startMs).toBeLessThan(10);
   });
 
-  it('does not hammer a peer that takes it and ends it again', async () => {
+  it('backs off from a peer that accepts and immediately closes', async () => {
     let dialed = 0;
     const twin = memoryTwin({
       delayMs: ({ from, kind }) => {

@@ -49,7 +49,7 @@ function plain(value: unknown): unknown {
   );
 }
 
-/** A decoder takes the bytes or says by WireError why not; anything else would end the process. */
+/** A decoder must succeed or throw WireError; any other error would crash the process. */
 function onlyWireError(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): 'taken' | 'refused' {
   try {
     decode(bytes);
@@ -61,7 +61,7 @@ function onlyWireError(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array
 }
 
 describe('a batch', () => {
-  it('comes back as it was sent, whatever it holds', () => {
+  it('round-trips any content', () => {
     fc.assert(
       fc.property(batches, (batch) => {
         expect(plain(decodeAll(encoded(batch)))).toEqual(plain(batch));
@@ -70,7 +70,7 @@ describe('a batch', () => {
     );
   });
 
-  it('is what the proto file says: the generated code reads the same from it', () => {
+  it('decodes identically with the generated protobuf code', () => {
     fc.assert(
       fc.property(batches, (batch) => {
         const bytes = encoded(batch);
@@ -85,7 +85,7 @@ describe('a batch', () => {
     );
   });
 
-  it('cut short at any byte is taken or refused by name, never anything else', () => {
+  it('truncated at any byte decodes or throws WireError', () => {
     fc.assert(
       fc.property(batches, fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }), (batch, share) => {
         const bytes = encoded(batch);
@@ -95,7 +95,7 @@ describe('a batch', () => {
     );
   });
 
-  it('with any bit flipped is taken or refused by name, never anything else', () => {
+  it('with any bit flipped decodes or throws WireError', () => {
     let refused = 0;
     fc.assert(
       fc.property(batches, fc.nat(), fc.nat({ max: 7 }), (batch, where, bit) => {
@@ -119,12 +119,12 @@ describe('every decoder', () => {
     decodeSnapshotAnswer,
     decodeForm,
   };
-  it.each(Object.entries(decoders))('%s takes random bytes or refuses them by name', (_name, decode) => {
+  it.each(Object.entries(decoders))('%s decodes random bytes or throws WireError', (_name, decode) => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void onlyWireError(decode, bytes)));
   });
 });
 
-describe('the other messages', () => {
+describe('other messages round-trip', () => {
   it('identity', () => {
     fc.assert(
       fc.property(identities, (identity) => {

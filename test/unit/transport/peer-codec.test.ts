@@ -52,7 +52,7 @@ function raw(write: (writer: WireWriter) => void): Uint8Array {
   return writer.endMessage().finish();
 }
 
-describe('a batch is refused', () => {
+describe('a batch is rejected', () => {
   const entry = (writer: WireWriter): WireWriter => writer.beginMessage(4);
   const cases: readonly (readonly [string, Uint8Array, string])[] = [
     ['a message of no kind', raw((w) => w.uint(1, 3).uint(10, 7)), 'no known kind'],
@@ -101,7 +101,7 @@ describe('a batch is refused', () => {
     expect(() => decodeBatchIdentity(encodeBatchHead({ ...identity, [field]: `${longest}x` }))).toThrow('at most');
   });
 
-  it('whose identity has no start id, or names its addressee by half', () => {
+  it('if its identity lacks a start id, or has only one of toBoot and toStartId', () => {
     expect(() => decodeBatchIdentity(encodeBatchHead({ ...identity, startId: 0 }))).toThrow('or start id');
     const most = { ...identity, startId: Number.MAX_SAFE_INTEGER, toBoot: 1, toStartId: Number.MAX_SAFE_INTEGER };
     expect(decodeBatchIdentity(encodeBatchHead(most))).toEqual(most);
@@ -122,7 +122,7 @@ describe('a batch is refused', () => {
     );
   });
 
-  it('with a second identity behind one that is known already', () => {
+  it('with a second identity after a cached one', () => {
     const [head, other] = [encodeBatchHead(identity), encodeBatchHead({ ...identity, boot: 8 })];
     const identities = new BatchIdentities();
     const first = identities.of(Buffer.concat([head, Buffer.from('1a00', 'hex')]));
@@ -130,13 +130,13 @@ describe('a batch is refused', () => {
     expect(identities.of(head)).toBe(first);
     expect(() => itemsOf(Buffer.concat([head, other]))).toThrow('second identity');
     expect(identities.of(other)).toEqual({ ...identity, boot: 8 });
-    // Behind the items: found all the same, each time.
+    // An identity after the items is still found each time.
     const late = Buffer.concat([Buffer.from('1a00', 'hex'), other]);
     expect([identities.of(late).boot, identities.of(late).boot, identities.of(head).boot]).toEqual([8, 8, 7]);
     expect(() => identities.of(head.subarray(0, head.length - 1))).toThrow(WireError);
   });
 
-  it('above the count of messages or calls that it may hold', () => {
+  it('with too many messages or calls', () => {
     const call = Buffer.from('1a00', 'hex');
     const most = Buffer.alloc(call.length * batchItemsMax, call);
     expect(itemsOf(most).forwarded).toHaveLength(batchItemsMax);
@@ -144,8 +144,8 @@ describe('a batch is refused', () => {
   });
 });
 
-describe('what a decoder gives', () => {
-  it('passes over unknown fields, which a later version may send', () => {
+describe('the decoder', () => {
+  it('skips unknown fields from later versions', () => {
     const message = raw((w) =>
       w.uint(1, 3).uint(10, 7).beginMessage(6).uint(2, 5).uint(99, 1).endMessage().uint(98, 4),
     );
@@ -154,7 +154,7 @@ describe('what a decoder gives', () => {
     expect(messages).toEqual([{ ...heartbeat('a', 'b', 7, 5), term: 3 }]);
   });
 
-  it('does not hold a batch in memory for the sake of a small entry, nor copies a large one', () => {
+  it('copies small entries so that they do not pin the batch, but not large ones', () => {
     const entries = [new Uint8Array(10), new Uint8Array(100_000)].map((data, at) => ({
       index: at + 1,
       term: 1,
@@ -182,14 +182,14 @@ describe('what a decoder gives', () => {
   });
 });
 
-describe('what hands leadership over', () => {
+describe('a leadership transfer message', () => {
   const head = { ...envelope, toBoot: 2, term: 3 } as const;
   const bytesOf = (message: Message): string =>
     Buffer.concat(encodeItems([message], []).flatMap((item) => item.parts)).toString('hex');
 
-  it('is written as it was when the format was fixed', () => {
+  it('has a stable encoding', () => {
     const word = { kind: 'timeout-now', ...head } as const;
-    // As an earlier version says it, and takes it.
+    // The encoding of earlier versions, which have no index.
     expect(bytesOf({ ...word, index: 0 })).toBe('1208' + '0803' + '5007' + '5802' + '6200');
     expect(bytesOf({ ...word, index: 9 })).toBe('120a' + '0803' + '5007' + '5802' + '6202' + '0809');
     const request = { kind: 'vote-request', ...head, preVote: false, lastIndex: 5, lastTerm: 2 } as const;
@@ -199,7 +199,7 @@ describe('what hands leadership over', () => {
     );
   });
 
-  it('comes back as it was, and passes over what a later version adds', () => {
+  it('decodes, skipping fields from later versions', () => {
     const later = raw((w) => w.uint(1, 3).uint(10, 7).uint(11, 2).beginMessage(12).uint(9, 1).endMessage());
     expect(itemsOf(later).messages).toEqual([{ kind: 'timeout-now', ...head, index: 0 }]);
     const asked = raw((w) => w.uint(1, 3).uint(10, 7).uint(11, 2).beginMessage(2).bool(4, true).endMessage());
@@ -229,11 +229,11 @@ describe('a snapshot', () => {
     ['term 0', { ...head, snapshot: { ...head.snapshot, term: 0 } }],
     ['a term after its leader', { ...head, snapshot: { ...head.snapshot, term: 4 } }],
     ['a bad hash', { ...head, snapshot: { ...head.snapshot, hash: 'zz' } }],
-  ])('with %s is refused', (_name, bad) => {
+  ])('with %s is rejected', (_name, bad) => {
     expect(() => decodeSnapshotHead(encodeSnapshotHead(bad))).toThrow(WireError);
   });
 
-  it('whose chunk holds two bodies, an empty one or anything else is refused', () => {
+  it('whose chunk holds two bodies, an empty one or anything else is rejected', () => {
     const body = (bytes: Uint8Array): WireWriter => new WireWriter().bytesPresent(7, bytes);
     expect(() => decodeSnapshotBody(body(new Uint8Array(0)).finish())).toThrow('empty body');
     expect(() => decodeSnapshotBody(body(new Uint8Array(3)).bytesPresent(7, new Uint8Array(3)).finish())).toThrow(
@@ -255,7 +255,7 @@ describe('a form state', () => {
     replaces: '',
   } as const;
 
-  it('is refused with too many members, an unknown phase, or without its names', () => {
+  it('is rejected with too many members, an unknown phase, or without its names', () => {
     const list = (count: number): { id: string; peerAddress: string }[] =>
       Array.from({ length: count }, (_, at) => ({ id: `m${at}`, peerAddress: 'h:1' }));
     const most = { ...state, initialMembers: list(formMembersMax) };
@@ -271,7 +271,7 @@ describe('a form state', () => {
     expect(() => decodeForm(new Uint8Array(0))).toThrow('form without state');
   });
 
-  it('names each member with directory and address, or is refused; joining is a phase', () => {
+  it('requires a directory and address for each member, and supports the joining phase', () => {
     const whole = { id: 'b', directoryId: 'd', peerAddress: 'h:1' };
     const joining = { ...state, phase: 'joining', members: [whole] } as const;
     expect(decodeForm(encodeForm(joining))).toEqual(joining);

@@ -12,7 +12,7 @@ function refusalOf(gate: PeerGate, identity: PeerIdentity): PeerRefusal {
 }
 
 describe('a gate whose peers change', () => {
-  it('judges by the new ones at once, and keeps what it has heard of those that come back', () => {
+  it('applies the new list at once, and remembers the boots of returning peers', () => {
     const gate = new PeerGate(local, [b]);
     gate.record(fromB);
     gate.setPeers([], []);
@@ -27,7 +27,7 @@ describe('a gate whose peers change', () => {
     expect(refusalOf(gate, fromB).reason).toBe('wrong-directory');
   });
 
-  it('tells one that was removed, and who tells it; nothing of it to another cluster or to its own name', () => {
+  it('identifies itself when rejecting a removed member, but not to another cluster or its own id', () => {
     const gate = new PeerGate(local, [b]);
     gate.record(fromB);
     gate.setPeers([], ['a', 'b', 'x']);
@@ -48,7 +48,7 @@ describe('a gate whose peers change', () => {
     expect(decodeIdentity(gate.absence('x').refuser ?? new Uint8Array(0))).toMatchObject({ toBoot: 0, toStartId: 0 });
   });
 
-  it('believes who refuses only where it is the peer that is meant, as it is recorded and present', () => {
+  it('trusts a rejection only from the recorded, current identity of the expected peer', () => {
     const gate = new PeerGate(local, [b, { memberId: 'n', address: 'h:3', directoryId: '' }]);
     gate.record(fromB);
     const table: readonly (readonly [string, boolean, Partial<PeerIdentity>])[] = [
@@ -71,7 +71,7 @@ describe('a gate whose peers change', () => {
     expect(gate.isFrom('x', { ...fromB, memberId: 'x' })).toBe(false);
   });
 
-  it('keeps the peers it has where the new ones cannot be', () => {
+  it('keeps its peers if the new list is invalid', () => {
     const gate = new PeerGate(local, [b]);
     const odd: readonly (readonly [Parameters<PeerGate['setPeers']>[0], readonly string[]])[] = [
       [[b, b], []],

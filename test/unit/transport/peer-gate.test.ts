@@ -50,7 +50,7 @@ describe('the gate', () => {
     ['another directory', { directoryId: 'dx' }, 'refuse wrong-directory', 'refuse wrong-directory'],
     ['a member that is none', { memberId: 'x' }, 'refuse unknown-member', 'refuse unknown-member'],
     ["this member's own id", { memberId: 'a' }, 'refuse own-member-id', 'refuse own-member-id'],
-    // The first thing that is wrong is named, and who is addressed comes before who speaks.
+    // The first problem is reported, and the addressee is checked before the sender.
     [
       'everything wrong',
       { toMemberId: 'b', clusterId: 'c2', boot: 1 },
@@ -71,7 +71,7 @@ describe('the gate', () => {
     expect(said({ ...fromB, ...change }, 'later')).toBe(later);
   });
 
-  it('changes nothing by checking', () => {
+  it('has no side effects in check', () => {
     const one = gate();
     one.check({ ...fromB, boot: 20 }, 'open');
     expect(one.heardOf('b').boot).toBe(9);
@@ -87,10 +87,10 @@ describe('the gate', () => {
     expect(one.heardOf('n')).toEqual({ boot: 0, startId: 0 });
   });
 
-  it('stays with the start that it heard first, until one with a higher boot comes', () => {
+  it('sticks to the first start that it sees until a higher boot appears', () => {
     const one = new PeerGate(local, peers);
     const second = { ...fromB, startId: 91 };
-    // Which of the two is the copy cannot be known: whoever comes first is taken.
+    // There is no way to tell which is the copy, so the first one is accepted.
     expect(one.check(second, 'open').kind).toBe('accept');
     one.record(second);
     const verdict = one.check(fromB, 'open');
@@ -110,7 +110,7 @@ describe('the gate', () => {
     expect(one.check({ ...next, boot: 11 }, 'open').kind).toBe('accept');
   });
 
-  it('takes any directory where none is recorded, and counts the boots of each for itself', () => {
+  it('accepts any directory if none is recorded, and tracks boots per directory', () => {
     const one = gate();
     const first = { ...fromB, memberId: 'n', directoryId: 'd1', boot: 30 };
     expect(one.check(first, 'open').kind).toBe('accept');
@@ -122,14 +122,14 @@ describe('the gate', () => {
     expect(one.heardOf('n').boot).toBe(1);
   });
 
-  it('says in plain words what does not fit, whatever the caller calls itself', () => {
+  it('sanitizes and truncates the id of the caller in rejection messages', () => {
     const verdict = gate().check({ ...fromB, memberId: `x\n\u0000é${'y'.repeat(1000)}` }, 'open');
     if (verdict.kind !== 'refuse') throw new Error('a stranger was let pass');
     expect(verdict.refusal.message).toMatch(/^unknown-member: [\x20-\x7e]{1,310}$/);
     expect(verdict.refusal.code).toBe('FAILED_PRECONDITION');
   });
 
-  it('refuses a new boot that has found less than was acknowledged here, and nothing of a boot that was heard', () => {
+  it('rejects a new boot that lacks acknowledged entries, but not a known boot', () => {
     const made = new PeerGate(local, peers, (member) => (member === 'b' ? 30 : 0));
     made.record(fromB);
     const verdict = (change: Partial<PeerIdentity>, stage: StreamStage = 'open'): string => {
@@ -145,7 +145,7 @@ describe('the gate', () => {
     expect(verdict({ boot: 10, startIndex: 29 }, 'later')).toBe('accept');
   });
 
-  it('is made only for a member and its peers', () => {
+  it('rejects an invalid identity or peer list', () => {
     expect(() => new PeerGate(local, [{ memberId: 'a', address: '', directoryId: '' }])).toThrow(InvariantError);
     expect(() => new PeerGate(local, [...peers, ...peers])).toThrow(InvariantError);
     expect(() => new PeerGate({ ...local, boot: 0 }, peers)).toThrow(InvariantError);

@@ -8,7 +8,7 @@ function item(bytes: number, mark: number): Encoded {
 }
 
 describe('the outbox of a peer', () => {
-  it('takes up to exactly its bytes, those not yet written among them', () => {
+  it('enforces its byte limit exactly, including unwritten bytes', () => {
     const outbox = new PeerOutbox(100, 10);
     expect(outbox.push([item(40, 1), item(59, 2)])).toBe(true);
     expect(outbox.push([item(2, 3)])).toBe(false);
@@ -21,7 +21,7 @@ describe('the outbox of a peer', () => {
     expect(outbox.push([item(100, 4)])).toBe(true);
   });
 
-  it('takes up to exactly its count, and all of a batch or nothing', () => {
+  it('enforces its item limit exactly, and accepts a batch atomically', () => {
     const outbox = new PeerOutbox(1000, 3);
     expect(outbox.push([item(1, 1), item(1, 1)])).toBe(true);
     expect(outbox.push([item(1, 2), item(1, 2)])).toBe(false);
@@ -30,7 +30,7 @@ describe('the outbox of a peer', () => {
     expect(outbox.push([item(1, 4)])).toBe(false);
   });
 
-  it('fills a batch up to its bound, and sends a larger item alone', () => {
+  it('fills a batch up to its limit, and sends a larger item alone', () => {
     const outbox = new PeerOutbox(1000, 10);
     outbox.push([item(50, 1), item(47, 2), item(1, 3), item(300, 4), item(1, 5)]);
     const head = new Uint8Array(3);
@@ -40,7 +40,7 @@ describe('the outbox of a peer', () => {
     expect(outbox.take(head, 100).bytes).toBe(1);
   });
 
-  it('gives out what was pushed, in order and once, as a plain list would', () => {
+  it('returns items once and in order, like a plain list', () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ push: fc.array(fc.integer({ min: 1, max: 60 }), { maxLength: 6 }) }),

@@ -4,7 +4,7 @@ import { SharedLookups } from '../../../src/core/transport/shared-lookups.ts';
 
 type Answer = (error: NodeJS.ErrnoException | null, found: LookupAddress[]) => void;
 
-it('looks a name up once at a time, answers all who asked in the form they asked for, and then anew', () => {
+it('shares one lookup among concurrent callers, in the format each requested, without caching', () => {
   const asked: { readonly host: string; readonly answer: Answer }[] = [];
   const lookups = new SharedLookups((host, answer) => asked.push({ host, answer }));
   const heard: unknown[][] = [];
@@ -29,7 +29,7 @@ it('looks a name up once at a time, answers all who asked in the form they asked
   expect(asked.map(({ host }) => host)).toEqual(['one', 'two', 'one']);
 });
 
-it('looks up only so many names at the same time, the others in turn', () => {
+it('limits concurrent lookups and queues the rest', () => {
   const asked: { readonly host: string; readonly answer: Answer }[] = [];
   const lookups = new SharedLookups((host, answer) => asked.push({ host, answer }), 2);
   const heard: string[] = [];
@@ -40,7 +40,7 @@ it('looks up only so many names at the same time, the others in turn', () => {
   expect(heard).toEqual(['one', 'two', 'three', 'three', 'four']);
 });
 
-it('gives what the system has of a name', async () => {
+it('uses the system resolver by default', async () => {
   const lookups = new SharedLookups();
   const found = await new Promise((resolve) =>
     lookups.lookup('127.0.0.1', { all: true }, (_error, all) => resolve(all)),

@@ -48,7 +48,7 @@ export class Bench {
   }
 }
 
-/** Lets the twin's time pass until a promise has settled. */
+/** Advances time until the promise settles. */
 export async function settle<T>(bench: Bench, promise: Promise<T>): Promise<T> {
   let over = false;
   const end = (): void => void (over = true);

@@ -2,7 +2,7 @@ import { memberUri } from '../../../../src/base/security/certificate-names.ts';
 import { issue, newAuthority } from '../../../../src/cli/serve/authority.ts';
 import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/daemon/net/tls.ts';
 
-/** TLS for members of these names, all of one authority. */
+/** TLS options for these members, all from one certificate authority. */
 export async function tlsFor(names: readonly string[], allowsPlaintext = false): Promise<(name: string) => TlsOptions> {
   const nowMs = Date.now();
   const authority = await newAuthority('members', nowMs);

@@ -22,14 +22,14 @@ interface Batch {
 
 export interface MemberOptions {
   readonly boot?: number;
-  /** Default 7: of two members of a test with one name only the boots differ. */
+  /** Default 7, so two test members with the same name differ only in their boots. */
   readonly startId?: number;
   readonly port?: number;
   readonly limits?: Partial<TransportLimits>;
   readonly onSnapshot?: (incoming: IncomingSnapshot) => Promise<number>;
 }
 
-/** A member of a test: a transport whose owner notes all that it is told. */
+/** A test member: a transport whose owner records all events. */
 export class Member implements TransportHandlers {
   readonly name: string;
   readonly boot: number;
@@ -39,9 +39,9 @@ export class Member implements TransportHandlers {
   readonly unreachable: { readonly peer: MemberId; readonly reason: string }[] = [];
   readonly ended: { readonly peer: MemberId; readonly boot: number }[] = [];
   readonly removed: { readonly by: MemberId; readonly text: string }[] = [];
-  /** What the owner does when it is told that a stream ended. */
+  /** Called when a stream ends. */
   onEnded: () => void = () => {};
-  /** Called by the transport while it was being called itself, which must not happen. */
+  /** Counts reentrant callbacks from the transport, which must not happen. */
   reentered = 0;
   readonly transport: PeerTransport;
   port = 0;
@@ -79,7 +79,7 @@ export class Member implements TransportHandlers {
     this.call(() => this.transport.setIdentity({ ...identityOf(this), ...change }, addresses));
   }
 
-  /** From now on these are its peers. */
+  /** Replaces the peers. */
   peers(peers: readonly PeerAddress[], removedIds: readonly MemberId[] = []): void {
     this.call(() => this.transport.setPeers(peers, removedIds));
   }

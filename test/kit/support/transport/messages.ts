@@ -1,4 +1,4 @@
-// Messages for the tests of the transport: arbitrary ones, and small makers.
+// Arbitraries and builders of messages for the transport tests.
 import fc from 'fast-check';
 import type { Entry, Heartbeat, Message } from '../../../../src/core/raft/types.ts';
 import type { PeerIdentity } from '../../../../src/core/transport/peer-codec.ts';
@@ -17,7 +17,7 @@ const hashes = fc
   .map((digits) => digits.join(''));
 // Unit 'binary' gives any text but lone surrogates.
 const ids = fc.string({ minLength: 1, maxLength: 20, unit: 'binary' });
-/** Around the size from which data travels as a part of its own. */
+/** Sizes around the threshold at which data is encoded as a separate part. */
 const data = fc.oneof(
   fc.uint8Array({ maxLength: 64 }),
   fc.constantFrom(4095, 4096, 4097, 20_000).map((length) => new Uint8Array(length).fill(0xa5)),

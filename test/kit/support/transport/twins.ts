@@ -1,4 +1,4 @@
-// The two twins of the transport as the conformance suite drives them.
+// Drivers for the gRPC and in-memory transports, used by the conformance suite.
 import { ManualClock } from '../../twins/manual-clock.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
@@ -10,23 +10,23 @@ import { MemoryTransport } from '../../twins/memory-transport.ts';
 import type { TlsOptions } from '../../../../src/daemon/net/tls.ts';
 import type { PeerTransport } from '../../../../src/core/transport/peer-transport.ts';
 
-/** How a suite makes members and lets time pass, whichever the twin. */
+/** Creates members and advances time, for either transport. */
 export interface TransportTwin {
   readonly clock: Clock;
-  /** @param port 0, or that of an earlier life of the member. */
+  /** @param port 0, or that of an earlier boot of the member. */
   create(host: string, port: number, limits: Partial<TransportLimits>): PeerTransport;
   address(host: string, port: number): string;
   /** Ends a member without waiting for anything. */
   kill(transport: PeerTransport): Promise<void>;
-  /** Lets things happen until the condition holds; fails after ten seconds of the twin's time. */
+  /** Runs until the condition holds; fails after ten seconds on the driver's clock. */
   until(what: string, holds: () => boolean): Promise<void>;
-  /** Lets things happen for a while. */
+  /** Runs for `ms` on the driver's clock. */
   pass(ms: number): Promise<void>;
 }
 
 const patienceMs = 10_000;
 
-/** @param tlsOf By the name of a member. Default: plaintext. */
+/** @param tlsOf Returns a member's TLS options. Default: plaintext. */
 export function grpcTwin(tlsOf?: (name: string) => TlsOptions): TransportTwin {
   const clock = new SystemClock();
   let seed = 1;
@@ -35,7 +35,7 @@ export function grpcTwin(tlsOf?: (name: string) => TlsOptions): TransportTwin {
     clock,
     create: (name, port, given) => {
       const random = new SeededRandom(seed++);
-      // A busy machine misses the usual 100 ms. The memory twin tests that limit, with its own clock.
+      // A busy machine misses the default 100 ms. The in-memory transport tests that timeout on virtual time.
       const limits = { probeMsMax: patienceMs / 2, ...given };
       return new GrpcTransport({ host: '127.0.0.1', port, clock, random, limits, tls: tlsOf?.(name) });
     },
