@@ -22,7 +22,7 @@ describe('the lock of a data directory', () => {
     await rm(join(root, '..'), { recursive: true, force: true });
   });
 
-  /** First line that a process which takes the lock prints. */
+  /** Starts a process that takes the lock, and returns its first line of output. */
   const startHolder = async (): Promise<{ child: ChildProcess; said: string }> => {
     const child = spawn(process.execPath, ['--import', 'tsx', holder, root], { stdio: ['ignore', 'pipe', 'inherit'] });
     children.push(child);
@@ -34,7 +34,7 @@ describe('the lock of a data directory', () => {
     return { child, said };
   };
 
-  it('lets one process in, names the directory to the other, and ends with the process however it ends', async () => {
+  it('admits one process, names the directory in the error, and is released however the process ends', async () => {
     const { child, said } = await startHolder();
     expect(said).toBe('locked\n');
     const error: unknown = await lockDirectory(root).catch((caught: unknown) => caught);
@@ -48,13 +48,13 @@ describe('the lock of a data directory', () => {
     await (await lockDirectory(root)).release();
   });
 
-  it('refuses the same process a second time', async () => {
+  it('rejects a second attempt by the same process', async () => {
     const lock = await lockDirectory(root);
     await expect(lockDirectory(root)).rejects.toMatchObject({ kind: 'refused' });
     await lock.release();
   });
 
-  it('is taken again where a loss of power emptied its files', async () => {
+  it('can be acquired after a power loss emptied its files', async () => {
     await (await lockDirectory(root)).release();
     const inode = (await stat(join(root, 'lock', 'LOCK'))).ino;
     for (const name of await readdir(join(root, 'lock'))) {
@@ -66,20 +66,20 @@ describe('the lock of a data directory', () => {
     await lock.release();
   });
 
-  it('makes the directory for its owner alone', async () => {
+  it('creates the directory with owner-only permissions', async () => {
     const lock = await lockDirectory(root);
     expect((await stat(join(root, 'lock'))).mode & 0o777).toBe(0o700);
     await lock.release();
   });
 
-  it('says why where LevelDB cannot open it', async () => {
+  it('reports the cause if LevelDB cannot open it', async () => {
     await mkdir(join(root, 'lock', 'LOCK'), { recursive: true });
     const error: unknown = await lockDirectory(root).catch((caught: unknown) => caught);
     expect(error).toMatchObject({ kind: 'io', file: root });
     expect(String(error)).toMatch(/could not lock the data directory: .*LOCK: Is a directory/);
   });
 
-  it('says so where the directory cannot be made', async () => {
+  it('fails if the directory cannot be created', async () => {
     await writeFile(root, 'a file');
     await expect(lockDirectory(root)).rejects.toMatchObject({ kind: 'io', file: root });
   });

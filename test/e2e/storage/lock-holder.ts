@@ -1,4 +1,4 @@
-// Run as a process of its own: takes the lock of the directory named, says so, and holds it until it is ended.
+// A child process that locks the given directory, prints the outcome, and holds the lock until it is killed.
 import { setInterval } from 'node:timers';
 import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
 

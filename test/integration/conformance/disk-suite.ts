@@ -7,7 +7,7 @@ export interface DiskFixture {
   dispose(): Promise<void>;
 }
 
-/** What every Disk must do, whatever it is made of. */
+/** The contract of every Disk implementation. */
 export function diskSuite(name: string, make: () => Promise<DiskFixture>): void {
   describe(`disk: ${name}`, () => {
     let fixture: DiskFixture;
@@ -24,7 +24,7 @@ export function diskSuite(name: string, make: () => Promise<DiskFixture>): void 
 }
 
 function directoryCases(current: () => Disk): void {
-  it('lists nothing, reads nothing and removes no tree where nothing is', async () => {
+  it('tolerates missing paths in list, read and removeTree', async () => {
     const disk = current();
     expect(await disk.list('')).toEqual([]);
     expect(await disk.list('none')).toEqual([]);
@@ -34,7 +34,7 @@ function directoryCases(current: () => Disk): void {
     await disk.removeTree('none');
   });
 
-  it('makes directories with their parents, also where they exist', async () => {
+  it('creates directories recursively and idempotently', async () => {
     const disk = current();
     await disk.makeDirectory('one/two');
     await disk.makeDirectory('one/two');
@@ -81,7 +81,7 @@ function directoryCases(current: () => Disk): void {
 }
 
 function fileCases(current: () => Disk): void {
-  it('writes small files whole, and shorter ones over longer ones', async () => {
+  it('writes whole files and truncates longer ones', async () => {
     const disk = current();
     await disk.writeWhole('file', Buffer.alloc(10_000, 7));
     expect(await disk.read('file')).toEqual(Buffer.alloc(10_000, 7));
@@ -91,7 +91,7 @@ function fileCases(current: () => Disk): void {
     expect(await disk.read('file')).toEqual(Buffer.alloc(0));
   });
 
-  it('creates files of zeros, over what was there', async () => {
+  it('creates zero-filled files, replacing existing ones', async () => {
     const disk = current();
     await disk.writeWhole('file', Buffer.alloc(20_000, 7));
     await disk.createZeroFilled('file', 3 * 4_096);
@@ -133,7 +133,7 @@ function fileCases(current: () => Disk): void {
 }
 
 function refusalCases(current: () => Disk): void {
-  it('refuses to write beyond the end, and two writes at a time', async () => {
+  it('rejects writes past the end and concurrent writes', async () => {
     const disk = current();
     await disk.createZeroFilled('file', 4_096);
     const file = await disk.open('file');
@@ -144,7 +144,7 @@ function refusalCases(current: () => Disk): void {
     await file.close();
   });
 
-  it('calls a short read an error', async () => {
+  it('treats a short read as an error', async () => {
     const disk = current();
     await disk.createZeroFilled('file', 4_096);
     const file = await disk.open('file');
@@ -175,7 +175,7 @@ function refusalCases(current: () => Disk): void {
     }
   });
 
-  it('stays below its root', async () => {
+  it('rejects paths outside its root', async () => {
     const disk = current();
     for (const path of ['../file', '/file', 'a//b', 'a/../b', './a', 'a/']) {
       await expect(disk.writeWhole(path, Buffer.alloc(1))).rejects.toThrow('not a path below');
@@ -184,7 +184,7 @@ function refusalCases(current: () => Disk): void {
     await expect(disk.rename('file', '../file')).rejects.toThrow('not a path below');
   });
 
-  it('says how many bytes there are, and how many are free', async () => {
+  it('reports total and free bytes', async () => {
     const disk = current();
     const [size, free] = [await disk.sizeBytes(), await disk.freeBytes()];
     expect(Number.isSafeInteger(size) && Number.isSafeInteger(free) && free > 0 && free <= size).toBe(true);

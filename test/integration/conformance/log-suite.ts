@@ -61,7 +61,7 @@ export function logSuite(name: string, make: () => Promise<DiskFixture>): void {
 }
 
 function appendCases(current: () => LogHarness): void {
-  it('is empty at first, and after closing so', async () => {
+  it('is empty when new, and after reopening', async () => {
     const harness = current();
     for (let round = 0; round < 2; round++) {
       expect(harness.recovered).toEqual({ base: emptyBase, membership, entries: [], commit: 0, torn: undefined });
@@ -71,7 +71,7 @@ function appendCases(current: () => LogHarness): void {
     }
   });
 
-  it('keeps entries of every size over page, frame and segment borders', async () => {
+  it('keeps entries of every size over page, frame and segment boundaries', async () => {
     const harness = current();
     const sizes = [0, 1, 3_967, 3_968, 3_969, 4_071, 4_072, 4_073, 8_000, 40_000, 60_000, 100, 64_000, 0];
     let last = emptyBase;
@@ -96,7 +96,7 @@ function appendCases(current: () => LogHarness): void {
     expect(harness.recovered.commit).toBe(25);
   });
 
-  it('merges what waits and resolves in order', async () => {
+  it('batches pending appends and resolves them in order', async () => {
     const harness = current();
     const all = entriesAfter(emptyBase, 60, 1, 1_500);
     const order: number[] = [];
@@ -108,7 +108,7 @@ function appendCases(current: () => LogHarness): void {
     expect(harness.recovered.commit).toBe(59);
   });
 
-  it('lets a later entry of a lower index supersede', async () => {
+  it('lets an append at a lower index supersede earlier entries', async () => {
     const harness = current();
     const old = entriesAfter(emptyBase, 10, 1, 100);
     await harness.log.append(old, 4);
@@ -132,7 +132,7 @@ function appendCases(current: () => LogHarness): void {
 }
 
 function baseCases(current: () => LogHarness): void {
-  it('carries the commit index that it was told of in its next frame, at the latest in its seal', async () => {
+  it('writes a noted commit index in the next frame, at the latest the sealing one', async () => {
     const harness = current();
     await harness.log.append(entriesAfter(emptyBase, 3, 1, 10), 1);
     harness.log.noteCommit(3);
@@ -142,7 +142,7 @@ function baseCases(current: () => LogHarness): void {
     expect(harness.recovered.commit).toBe(3);
   });
 
-  it('compacts: whole segments go, entries after the base stay', async () => {
+  it('compacts by removing whole segments, and keeps entries after the base', async () => {
     const harness = current();
     const all = entriesAfter(emptyBase, 40, 1, 6_000);
     for (const entry of all) await harness.log.append([entry], entry.index);
@@ -162,7 +162,7 @@ function baseCases(current: () => LogHarness): void {
     expect(harness.recovered).toMatchObject({ base: baseOf(pick(more, 0)), entries: [], commit: 41 });
   });
 
-  it('restarts behind a snapshot, with what was queued and what follows', async () => {
+  it('restarts after a snapshot, with appends queued before and after', async () => {
     const harness = current();
     const old = entriesAfter(emptyBase, 20, 1, 2_000);
     const queued = harness.log.append(old, 3);
@@ -179,7 +179,7 @@ function baseCases(current: () => LogHarness): void {
     expect(shown(harness.recovered.entries)).toEqual(shown(next));
   });
 
-  it('opens with segments of another size than the new ones', async () => {
+  it('opens after the segment size has changed', async () => {
     const harness = current();
     const all = entriesAfter(emptyBase, 30, 1, 5_000);
     for (const entry of all.slice(0, 10)) await harness.log.append([entry], 0);
@@ -193,7 +193,7 @@ function baseCases(current: () => LogHarness): void {
 }
 
 function refusalCases(current: () => LogHarness): void {
-  it('refuses calls after closing, and closes twice', async () => {
+  it('rejects calls after close, and can be closed twice', async () => {
     const harness = current();
     await harness.log.close();
     await harness.log.close();
@@ -202,7 +202,7 @@ function refusalCases(current: () => LogHarness): void {
     await expect(harness.log.compact(emptyBase, membership)).rejects.toMatchObject({ kind: 'refused' });
   });
 
-  it('stops at appends that break the order of a log, without writing them', async () => {
+  it('rejects out-of-order appends without writing them', async () => {
     const harness = current();
     const all = entriesAfter(emptyBase, 5, 2, 10);
     await harness.log.append(all, 3);
@@ -222,7 +222,7 @@ function refusalCases(current: () => LogHarness): void {
     expect(harness.log.durableIndex).toBe(5);
   });
 
-  it('takes the largest entry that fits into a segment, and none larger', async () => {
+  it('accepts the largest entry that fits into a segment, and none larger', async () => {
     const harness = current();
     const room = 16 * 4_072 - 60 - 20;
     const largest = entryAfter(emptyBase, 1, room);

@@ -15,7 +15,7 @@ export interface StateStoreHarness {
   dispose(): Promise<void>;
 }
 
-/** What LevelStateStore and its twin promise alike. `make` gives a new, empty state. */
+/** The contract of LevelStateStore and its fake. `make` returns a new, empty state. */
 export function stateStoreSuite(name: string, make: (clock: CountingClock) => Promise<StateStoreHarness>): void {
   describe(`${name} as a state store`, () => {
     let clock: CountingClock;
@@ -59,7 +59,7 @@ function contents({ store, reopen }: SuiteContext): void {
     expect(await contentOf(store().readAll(10))).toEqual(new Map());
   });
 
-  it('keeps pairs and mark over a reopening, and never returns its own key', async () => {
+  it('keeps pairs and checkpoint across a reopen, and hides its reserved key', async () => {
     const content = someContent(50, 100);
     const mark = markOf(7, content, 3);
     await store().flush(changesOf(content), mark);
@@ -69,7 +69,7 @@ function contents({ store, reopen }: SuiteContext): void {
     expect(await contentOf(store().readAll(1_000))).toEqual(content);
   });
 
-  it('reads in byte order of keys, in batches of at most what was asked for', async () => {
+  it('reads in byte order of keys, within the requested batch size', async () => {
     // In UTF-16 the pair of surrogates of U+1F600 sorts before U+FF5E; in bytes it does not.
     const keys = ['\u{1f600}', '\uff5e', 'é', 'z', 'a/b', 'a', 'a\u0000', '\u0001'];
     await store().flush(
@@ -84,7 +84,7 @@ function contents({ store, reopen }: SuiteContext): void {
     expect(read).toEqual(['\u0001', 'a', 'a\u0000', 'a/b', 'z', 'é', '\uff5e', '\u{1f600}']);
   });
 
-  it('holds what a map holds after the same flushes', async () => {
+  it('matches a Map after the same flushes', async () => {
     const key = fc.constantFrom('a', 'b', 'c/1', 'c/2', 'ü');
     const value = fc.option(fc.uint8Array({ maxLength: 40 }), { nil: undefined });
     const flush = fc.uniqueArray(fc.record({ key, value }), { selector: (change) => change.key });
@@ -109,9 +109,9 @@ function contents({ store, reopen }: SuiteContext): void {
   });
 }
 
-/** What a caller may rely on beside the content. */
+/** Guarantees other than the content. */
 function manners({ store, turns }: SuiteContext): void {
-  it('lets the loop go on after each slice of a flush', async () => {
+  it('yields to the event loop after each slice of a flush', async () => {
     const byCount = changesOf(someContent(sliceChangesMax * 3, 10));
     await store().flush(byCount, markOf(1, new Map()));
     const before = turns();
@@ -121,7 +121,7 @@ function manners({ store, turns }: SuiteContext): void {
     expect(turns() - before).toBeGreaterThanOrEqual(3);
   });
 
-  it('gives out values that are the receiver’s own, and takes copies of what it is given', async () => {
+  it('shares no buffers with its caller', async () => {
     const value = Buffer.from('as it was');
     await store().flush([{ key: 'k', value }], markOf(1, new Map()));
     value.fill(0);
@@ -141,7 +141,7 @@ function manners({ store, turns }: SuiteContext): void {
 }
 
 function snapshots({ store }: SuiteContext): void {
-  it('shows exactly one flushed state in a snapshot while flushes go on', async () => {
+  it('isolates a snapshot from later flushes', async () => {
     const before = someContent(20, 50);
     const mark = markOf(1, before);
     await store().flush(changesOf(before), mark);
@@ -157,7 +157,7 @@ function snapshots({ store }: SuiteContext): void {
     expect(await contentOf(store().readAll(10))).toEqual(new Map());
   });
 
-  it('gives a snapshot the mark of its content at whatever moment of a flush it is opened', async () => {
+  it('gives a snapshot the matching checkpoint, even during a flush', async () => {
     const flushes = (async () => {
       for (let index = 1; index <= 40; index++) {
         const changes = [...Array(60).keys()].map((n) => ({ key: `k${n}`, value: Buffer.from(String(index)) }));
@@ -179,14 +179,14 @@ function snapshots({ store }: SuiteContext): void {
     expect(seen.size).toBeGreaterThan(1);
   });
 
-  it('refuses to read from a closed snapshot, and goes on itself', async () => {
+  it('rejects reads from a closed snapshot and stays usable', async () => {
     const snapshot = await store().openSnapshot();
     await snapshot.close();
     expect(() => snapshot.read(1)).toThrow(InvariantError);
     await store().flush([], markOf(1, new Map()));
   });
 
-  it('ends the reading of a snapshot when it is closed itself', async () => {
+  it('ends snapshot reads when the store is closed', async () => {
     await store().flush(changesOf(someContent(100, 10)), markOf(1, new Map()));
     const snapshot = await store().openSnapshot();
     const reading = snapshot.read(10)[Symbol.asyncIterator]();
@@ -201,7 +201,7 @@ function bounds({ store }: SuiteContext): void {
   const flushOne = (key: string, value: Uint8Array = Buffer.alloc(0)): Promise<void> =>
     store().flush([{ key, value }], { ...markOf(1, new Map()), index: store().mark.index + 1 });
 
-  it('takes keys and values up to their bounds', async () => {
+  it('accepts keys and values up to their limits', async () => {
     const longest = 'k'.repeat(stateKeyBytesMax - 2) + 'ü';
     const largest = Buffer.alloc(stateValueBytesMax, 'largest');
     await flushOne(longest, largest);
@@ -210,29 +210,29 @@ function bounds({ store }: SuiteContext): void {
   });
 
   it.each([
-    ['a key over its bound', 'k'.repeat(stateKeyBytesMax + 1), 0],
-    ['a value over its bound', 'k', stateValueBytesMax + 1],
+    ['a key over the limit', 'k'.repeat(stateKeyBytesMax + 1), 0],
+    ['a value over the limit', 'k', stateValueBytesMax + 1],
     ['an empty key', '', 0],
     ['a key of the store’s own', '\u0000mark', 0],
     ['a key with half a surrogate pair', 'k\ud83d', 0],
-  ])('refuses %s as a fault of the caller', async (_what, key, valueBytes) => {
+  ])('rejects %s as a caller bug', async (_what, key, valueBytes) => {
     await expect(flushOne(key, Buffer.alloc(valueBytes))).rejects.toThrow(InvariantError);
   });
 
-  it.each([['index'], ['term'], ['revision']])('refuses a mark whose %s falls', async (field) => {
+  it.each([['index'], ['term'], ['revision']])('rejects a checkpoint whose %s decreases', async (field) => {
     const mark = { ...markOf(5, new Map(), 5), revision: 5 };
     await store().flush([], mark);
     await expect(store().flush([], { ...mark, index: 6, [field]: 4 })).rejects.toThrow(InvariantError);
   });
 
-  it('refuses another mark at the same index, and takes the same one', async () => {
+  it('accepts only an identical checkpoint at the same index', async () => {
     const mark = markOf(5, new Map());
     await store().flush([], mark);
     await store().flush([], mark);
     await expect(store().flush([], { ...mark, stateHash: 'f'.repeat(32) })).rejects.toThrow(InvariantError);
   });
 
-  it('refuses a second flush beside one that is under way', async () => {
+  it('rejects a concurrent flush', async () => {
     const first = store().flush(changesOf(someContent(10, 10)), markOf(1, new Map()));
     await expect(store().flush([], markOf(2, new Map()))).rejects.toThrow(InvariantError);
     await first;
@@ -241,7 +241,7 @@ function bounds({ store }: SuiteContext): void {
 }
 
 function failures({ store, reopen }: SuiteContext): void {
-  it('refuses everything after a flush failed, and holds the state before it', async () => {
+  it('rejects every call after a failed flush, and keeps the previous state', async () => {
     const content = someContent(10, 10);
     await store().flush(changesOf(content), markOf(1, content));
     function* broken(): Generator<StateChange> {
@@ -255,13 +255,13 @@ function failures({ store, reopen }: SuiteContext): void {
     expect(await contentOf(store().readAll(100))).toEqual(content);
   });
 
-  it('refuses everything once it is closed, and can be closed twice', async () => {
+  it('rejects everything once it is closed, and can be closed twice', async () => {
     await store().close();
     await expectRefusal(store());
     await store().close();
   });
 
-  it('ends a flush under way before it closes', async () => {
+  it('finishes an in-flight flush before closing', async () => {
     const content = someContent(sliceChangesMax * 2, 10);
     const flush = store().flush(changesOf(content), markOf(1, content));
     await reopen();
@@ -271,7 +271,7 @@ function failures({ store, reopen }: SuiteContext): void {
   });
 }
 
-/** Every call is refused, with a message that says why. */
+/** Every call is rejected, with a message that says why. */
 export async function expectRefusal(store: StateStore): Promise<void> {
   const refusal = { name: 'StorageError', kind: 'refused' };
   await expect(store.flush([], markOf(99, new Map()))).rejects.toMatchObject(refusal);

@@ -39,7 +39,7 @@ async function write(directory: string, content: Content, isLate = never): Promi
   return readFile(join(directory, flatName));
 }
 
-/** Undefined: the file is refused. */
+/** Undefined: the file is rejected. */
 async function read(flat: FlatState | undefined): Promise<Content | undefined> {
   return flat && flatContent(flat).catch(() => undefined);
 }
@@ -49,15 +49,15 @@ async function readAs(directory: string, bytes: Uint8Array): Promise<Content | u
   return read((await findFlat(directory))(mark));
 }
 
-describe('a flat file', () => {
-  it('has the bytes of its golden file', () =>
+describe('the startup cache', () => {
+  it('matches its golden file', () =>
     withDirectory(async (directory) => {
       await writeFile(join(directory, 'CURRENT'), 'MANIFEST-000001\n');
       const files = golden('flat-v2.hex', new Map([['flat', await write(directory, small)]]));
       expect(await readAs(directory, must(files.get('flat'), 'file'))).toEqual(small);
     }));
 
-  it('is refused if any byte is changed, if it is cut anywhere, or if it is longer', () =>
+  it('is rejected if any byte changes, or if it is truncated or extended', () =>
     withDirectory(async (directory) => {
       const bytes = await write(directory, small);
       for (const [at, byte] of bytes.entries()) {
@@ -67,7 +67,7 @@ describe('a flat file', () => {
       expect(await readAs(directory, Buffer.concat([bytes, Buffer.alloc(1)]))).toBeUndefined();
     }));
 
-  it('is refused if whole blocks are swapped or missing', () =>
+  it('is rejected if whole blocks are swapped or missing', () =>
     withDirectory(async (directory) => {
       const content = new Map(['a', 'b'].map((key) => [key, Buffer.alloc(blockBytesMin, key)]));
       const bytes = await write(directory, content);
@@ -79,7 +79,7 @@ describe('a flat file', () => {
       }
     }));
 
-  it('is refused for another mark', () =>
+  it('is rejected for a different checkpoint', () =>
     withDirectory(async (directory) => {
       await write(directory, small);
       expect((await findFlat(directory))({ ...mark, term: 2 })).toBeUndefined();
@@ -101,7 +101,7 @@ describe('a flat file', () => {
     expect(new BlockPacker().add('a', Buffer.alloc(blockBytesMin - 9))).toBe(true);
   });
 
-  it('is removed if the time is up at any step', () =>
+  it('is removed if the deadline passes at any step', () =>
     withDirectory(async (directory) => {
       await writeFile(join(directory, 'CURRENT'), '');
       // Two blocks, and one file of LevelDB.
@@ -113,7 +113,7 @@ describe('a flat file', () => {
     }));
 });
 
-describe('a store with a flat file', () => {
+describe('a store with a startup cache', () => {
   async function filled(path: string): Promise<LevelStateStore> {
     const staged = await LevelStagedState.create(path, clock);
     await staged.add(sortedChanges(small));
@@ -143,7 +143,7 @@ describe('a store with a flat file', () => {
       expect(await readdir(path)).toContain(flatName);
     }));
 
-  it('offers none if a bit has flipped in any file of LevelDB', () =>
+  it('ignores the cache if a bit has flipped in any LevelDB file', () =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
       await (await filled(path)).closeWithFlat([], never);

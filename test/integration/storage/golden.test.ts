@@ -1,5 +1,5 @@
-// The log and a snapshot as feature level 1 writes them, byte by byte. What is on somebody's disk stays readable: a new
-// form gets a format of its own, behind a level where other members read it too. `REWRITE=1` writes the files anew.
+// The exact bytes of the log and a snapshot at feature level 1. Existing data must stay readable: a new encoding needs
+// a new format number, and a feature level if other members read it. `REWRITE=1` regenerates the files.
 import { describe, expect, it } from 'vitest';
 import { firstLevel } from '../../../src/base/feature-levels.ts';
 import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
@@ -21,7 +21,7 @@ import { golden } from '../../kit/project/golden.ts';
 import { emptyBase, membership, shown } from '../../kit/doubles/log-entries.ts';
 import { newLogDisk, openLog } from '../../kit/doubles/log-fixture.ts';
 
-/** What a young cluster has in its log: a leader's opening entry, commands, a change of the members, a level. */
+/** A new cluster's log: a leader's first entry, commands, a membership change and a feature level. */
 function someEntries(): Entry[] {
   const batch = encodeBatch({
     wallMs: 1_790_000_000_000,
@@ -53,7 +53,7 @@ async function emptyDirectory(): Promise<StateDirectory> {
   return openStateDirectory({ disk, engine: new MemoryStateEngine({ disk, clock: new SystemClock() }) });
 }
 
-/** Of the state after the first two entries. */
+/** A snapshot of the state after the first two entries. */
 async function someSnapshot(): Promise<StateSnapshot> {
   const state = new RegistryState();
   for (const { index, term, data } of someEntries().slice(0, 2)) state.apply({ index, term, data });
@@ -82,7 +82,7 @@ async function* each(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
 }
 
 describe('golden files of feature level 1', () => {
-  it('of the log, which is read as it was written', async () => {
+  it('the log reads back as written', async () => {
     const entries = someEntries();
     const disk = await newLogDisk();
     const { log } = await openLog(disk);
@@ -99,7 +99,7 @@ describe('golden files of feature level 1', () => {
     await again.close();
   });
 
-  it('of a snapshot, from which the same state is loaded', async () => {
+  it('a snapshot loads into the same state', async () => {
     const snapshot = await someSnapshot();
     const { mark } = snapshot;
     const kept = golden('snapshot-v1.hex', new Map([['snapshot', await joined(encodeSnapshot(snapshot, membership))]]));
@@ -116,7 +116,7 @@ describe('golden files of feature level 1', () => {
     expect([loaded.stateHash(), loaded.featureLevel]).toEqual([mark.stateHash, firstLevel]);
   });
 
-  it('of a backup, which all later versions read', async () => {
+  it('a backup stays readable', async () => {
     const snapshot = await someSnapshot();
     const { mark } = snapshot;
     const head: BackupHead = {

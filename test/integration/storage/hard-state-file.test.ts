@@ -56,7 +56,7 @@ describe('the hard state', () => {
     await fixture.dispose();
   });
 
-  it('is durable in both slots when a write returns, and when it was opened', async () => {
+  it('is durable in both slots after a write and after opening', async () => {
     const disk = await diskWith(old, now);
     const content = disk.crash(keepNothing);
     expect(await readFrom(content)).toEqual(now);
@@ -64,14 +64,14 @@ describe('the hard state', () => {
       const one = content.fork();
       one.overwrite(hardStatePath, slot * slotBytes, Buffer.alloc(slotBytes));
       expect(await readFrom(one)).toEqual(now);
-      // The slot that was bad is whole again, so that the other may now go.
+      // The bad slot has been repaired, so the other may now be lost.
       const healed = one.crash(keepNothing);
       healed.overwrite(hardStatePath, (1 - slot) * slotBytes, Buffer.alloc(slotBytes));
       expect(await readFrom(healed)).toEqual(now);
     }
   });
 
-  it('is the old record or the new one after a crash at any moment of a write, and stays that', async () => {
+  it('settles on the old or the new record after a crash at any point of a write', async () => {
     const before = await diskWith(old);
     let sawOld = 0;
     let sawNew = 0;
@@ -97,7 +97,7 @@ describe('the hard state', () => {
     expect(Math.min(sawOld, sawNew)).toBeGreaterThan(3);
   });
 
-  it('survives a flip of any byte of one slot and any bit of its head, and says so', async () => {
+  it('survives and reports corruption of any byte or header bit in one slot', async () => {
     const disk = await diskWith(old, now);
     for (const slot of [0, 1]) {
       for (let within = 0; within < slotBytes; within += within < 64 ? 1 : 13) {
@@ -113,7 +113,7 @@ describe('the hard state', () => {
     }
   });
 
-  it('is damaged where both slots are bad, whatever the bits', async () => {
+  it('is reported as corrupt if both slots are bad', async () => {
     const disk = await diskWith(old, now);
     for (let within = 0; within < slotBytes; within += 37) {
       const flipped = disk.fork();
@@ -127,7 +127,7 @@ describe('the hard state', () => {
     }
   });
 
-  it('is damaged where it is missing, cut short or empty in a used directory, never made anew', async () => {
+  it('is reported as corrupt, not recreated, if missing, truncated or empty in a used directory', async () => {
     const cases: ((disk: MemoryDisk) => Promise<void>)[] = [
       (disk) => disk.remove(hardStatePath),
       (disk) => disk.writeWhole(hardStatePath, Buffer.alloc(0)),
@@ -144,7 +144,7 @@ describe('the hard state', () => {
     }
   });
 
-  it('opens in a new directory after a crash at any moment of its making', async () => {
+  it('opens in a new directory after a crash at any point of its creation', async () => {
     for (let moment = 0; moment < 60; moment++) {
       for (const choice of [keepAll, keepNothing]) {
         const disk = new MemoryDisk();
@@ -156,22 +156,22 @@ describe('the hard state', () => {
     }
   });
 
-  it('writes again what it read, so that a sync that failed before does not count', async () => {
+  it('rewrites the record on opening, in case an earlier sync failed', async () => {
     for (const slot of [0, 1]) {
       const disk = await diskWith(old);
       const file = await openHardState(disk, used);
-      // A plan for the first slot that fails nothing.
+      // Let the first slot's sync succeed.
       if (slot === 1) disk.holdNext('sync', hardStatePath).release();
       disk.failNext('sync', hardStatePath, 'EIO');
       await expect(file.write(now)).rejects.toThrow('EIO');
-      // The process ends; the next one reads from the cache what the disk lacks.
+      // The next process reads data from the page cache that never reached the disk.
       const cached = disk.kill();
       expect(await readFrom(cached)).toEqual(now);
       expect(await readFrom(cached.crash(keepNothing))).toEqual(now);
     }
   });
 
-  it('refuses everything after a write that failed', async () => {
+  it('rejects every call after a failed write', async () => {
     const disk = await diskWith(old);
     const file = await openHardState(disk, used);
     disk.failNext('write', hardStatePath, 'ENOSPC');

@@ -29,7 +29,7 @@ async function diskWith(identity: Identity): Promise<MemoryDisk> {
 
 describe('the identity', () => {
   for (const make of [memoryDiskFixture, nodeDiskFixture]) {
-    it(`is unknown at first, then what was written last: ${make.name}`, async () => {
+    it(`is undefined at first, then the last one written: ${make.name}`, async () => {
       const fixture = await make();
       const { disk } = fixture;
       const file = await openIdentity(disk);
@@ -43,7 +43,7 @@ describe('the identity', () => {
     });
   }
 
-  it('is durable when a write returns, and the old or the new one at each moment before', async () => {
+  it('is replaced atomically, and is durable when the write returns', async () => {
     const before = await diskWith(forming);
     const seen = new Set<string | undefined>();
     for (let moment = 0; moment < 40; moment++) {
@@ -68,7 +68,7 @@ describe('the identity', () => {
     expect(seen.size).toBe(2);
   });
 
-  it('is damaged after the flip of any bit, never empty', async () => {
+  it('is reported as corrupt, never as empty, after any bit flip', async () => {
     const disk = await diskWith(formed);
     const { byteLength } = disk.contentOf(identityPath);
     for (let offset = 0; offset < byteLength; offset++) {
@@ -80,7 +80,7 @@ describe('the identity', () => {
     }
   });
 
-  it('is damaged where it was cut at any byte', async () => {
+  it('is reported as corrupt if truncated at any byte', async () => {
     const disk = await diskWith(formed);
     const content = disk.contentOf(identityPath);
     for (let bytes = 0; bytes < content.byteLength; bytes++) {
@@ -89,7 +89,7 @@ describe('the identity', () => {
     }
   });
 
-  it('never writes one that could not be read, nor changes who the directory is', async () => {
+  it('rejects an unreadable identity or a change of ids', async () => {
     const wrong: readonly Identity[] = [
       { ...formed, memberId: 'b' },
       { ...formed, directoryId: '1'.repeat(32) },
@@ -110,7 +110,7 @@ describe('the identity', () => {
     expect(file.current).toEqual(other);
   });
 
-  it('keeps the old one where the disk refuses the new one', async () => {
+  it('keeps the old identity if the write fails', async () => {
     for (const [step, path] of [
       ['write', `${identityPath}.tmp`],
       ['sync', `${identityPath}.tmp`],

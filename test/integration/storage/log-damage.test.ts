@@ -17,15 +17,15 @@ import { baseOf, emptyBase, entryAfter, membership, pick } from '../../kit/doubl
 import { damageOf, newLogDisk, openLog, pageBytes, segmentBytes } from '../../kit/doubles/log-fixture.ts';
 import { scale } from '../../kit/support/storage/scale.ts';
 
-/** Heads of page and frame in the first page of a frame. */
+/** Size of the page and frame headers in a frame's first page. */
 const headBytes = 84;
 
-describe('damage in the log', () => {
+describe('log corruption', () => {
   let disk: MemoryDisk;
   const all: Entry[] = [];
   /** Byte up to which each segment is written. */
   const usedBytes = new Map<number, number>();
-  /** Of those segments, changed in place and back by `expectNamed`. */
+  /** The content of those segments. `expectNamed` modifies and restores it in place. */
   const contents = new Map<number, Buffer>();
   let mark: CompactionMark;
 
@@ -53,7 +53,7 @@ describe('damage in the log', () => {
     assertEqual(recovered.entries.length, sizes.length, 'entries');
   });
 
-  /** Scans with one byte changed and expects damage of exactly this page to be named. */
+  /** Scans with one byte changed and expects the error to name exactly that page. */
   const expectNamed = (number: number, offset: number, mask: number): void => {
     const changed = must(contents.get(number), 'content');
     const scan = new LogScan(mark);
@@ -71,13 +71,13 @@ describe('damage in the log', () => {
     expect(caught).toMatchObject({ kind: 'damaged', file: segmentPath(number), offset: pageAt });
   };
 
-  it('is found and named for one random bit of every byte, and for every bit of the heads', () => {
+  it('is located for one random bit of every byte, and for every header bit', () => {
     const random = new SeededRandom(7);
     let flips = 0;
     for (const [number, used] of usedBytes) {
       for (let pageAt = 0; pageAt < used; pageAt += pageBytes) {
         for (let within = 0; within < headBytes; within++) {
-          // Outside of the first page of a frame only the head of the page is one.
+          // Later pages of a frame have only a page header.
           for (let bit = 0; bit < 8; bit++) {
             expectNamed(number, pageAt + within, 1 << bit);
             flips += 1;
@@ -94,7 +94,7 @@ describe('damage in the log', () => {
     expect(flips).toBeGreaterThan(3_000);
   });
 
-  it('is found behind the end of the log, too', () => {
+  it('is detected past the end of the log', () => {
     const [number, used] = pick([...usedBytes], -1);
     expectNamed(number, used, 1);
     expectNamed(number, used + 3 * pageBytes + 77, 128);
@@ -102,7 +102,7 @@ describe('damage in the log', () => {
     expectNamed(1, segmentBytes - 1, 1);
   });
 
-  it('is named by opening, which changes nothing on disk', async () => {
+  it('is reported on opening, without changing the disk', async () => {
     const random = new SeededRandom(11);
     const numbers = [...usedBytes.keys()];
     for (let round = 0; round < 200 * scale; round++) {
@@ -119,7 +119,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is found where a page, a frame or all up to the seal became zero', async () => {
+  it('is detected if a page, a frame or everything before the sealing frame is zeroed', async () => {
     const [firstUsed, secondUsed] = [pick([...usedBytes], 0)[1], pick([...usedBytes], 1)[1]];
     for (let pageAt = 0; pageAt < firstUsed; pageAt += pageBytes) {
       const damaged = disk.fork();
@@ -136,7 +136,7 @@ describe('damage in the log', () => {
     expect((await damageOf(sealOnly)).message).toContain('is intact in log/0000000000000002.seg at byte');
   });
 
-  it('is found where a page or a frame stands at another place', async () => {
+  it('is detected if a page or frame is misplaced', async () => {
     for (const [source, sourceUsed] of usedBytes) {
       const content = disk.contentOf(segmentPath(source));
       for (let from = 0; from < sourceUsed; from += pageBytes) {
@@ -146,7 +146,7 @@ describe('damage in the log', () => {
             if (number === source && to === from) continue;
             const damaged = disk.fork();
             damaged.overwrite(segmentPath(number), to, page);
-            // At the begin of a segment, a later frame says that one is missing at the end of the segment before.
+            // A later frame at the start of a segment implies that one is missing at the end of the previous segment.
             const files = [segmentPath(number), ...(to === 0 && number === 2 ? [segmentPath(1)] : [])];
             expect(files).toContain((await damageOf(damaged)).file);
           }
@@ -155,7 +155,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is found where a segment is missing, swapped or cut short', async () => {
+  it('is detected if a segment is missing, swapped or truncated', async () => {
     const missing = disk.fork();
     await missing.remove(segmentPath(1));
     expect(await damageOf(missing)).toMatchObject({ file: segmentPath(1) });
@@ -170,7 +170,7 @@ describe('damage in the log', () => {
     expect(await damageOf(noLast, { appliedIndex: 10 })).toMatchObject({ file: segmentPath(1) });
   });
 
-  it('is found where frames are gone that were durable when the mark was written', async () => {
+  it('is detected if frames that were durable at the checkpoint are missing', async () => {
     const compacted = await newLogDisk();
     const { log } = await openLog(compacted);
     await log.append(all.slice(0, 5), 5);
@@ -187,7 +187,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is found where the entries do not join the base that the mark names', async () => {
+  it("is detected if the entries do not follow the checkpoint's base", async () => {
     const sound = { ...mark, base: baseOf(pick(all, 4)) };
     for (const [base, text] of [
       [sound.base, undefined],
@@ -203,7 +203,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is found where a real file was truncated at any place', async () => {
+  it('is detected if a real file is truncated anywhere', async () => {
     const root = await mkdtemp(join(tmpdir(), 'rollcall-damage-'));
     try {
       const nodeDisk = await NodeDisk.open(root);
@@ -222,7 +222,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('of the mark is mended from its copy, and said', async () => {
+  it('in the checkpoint is repaired from the copy and reported', async () => {
     for (const isMissing of [false, true]) {
       const damaged = disk.fork();
       if (isMissing) await damaged.remove(markPath);
@@ -235,7 +235,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is found in every bit of the mark where there is no copy', async () => {
+  it('is detected in every bit of the checkpoint if there is no copy', async () => {
     const bytes = disk.contentOf(markPath).byteLength;
     for (let offset = 0; offset < bytes; offset++) {
       for (let bit = 0; bit < 8; bit++) {
@@ -251,7 +251,7 @@ describe('damage in the log', () => {
     }
   });
 
-  it('is what a missing mark means, never an empty directory', async () => {
+  it('is reported for a missing checkpoint, which never counts as an empty directory', async () => {
     const damaged = disk.fork();
     await damaged.remove(markPath);
     await damaged.remove(markCopyPath);

@@ -14,20 +14,20 @@ describe('makeDirectories', () => {
 
   afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-  it('makes what is missing, for the owner alone, and leaves what is there', async () => {
+  it('creates missing directories as owner-only, and keeps existing ones', async () => {
     const path = join(root, 'a', 'b', 'c');
     await makeDirectories(path);
     await makeDirectories(path);
     for (const made of [path, join(root, 'a')]) expect(statSync(made).mode & 0o777).toBe(0o700);
   });
 
-  it('refuses a place below a file, and a file in its place', async () => {
+  it('rejects a path at or below a file', async () => {
     writeFileSync(join(root, 'file'), '');
     await expect(makeDirectories(join(root, 'file'))).rejects.toThrow(/EEXIST/);
     await expect(makeDirectories(join(root, 'file', 'below'))).rejects.toThrow(/ENOTDIR/);
   });
 
-  it('ends where the parent is there and takes no directories, as below /proc', async (context) => {
+  it('does not hang if the parent allows no subdirectories, as in /proc', async (context) => {
     if (process.platform !== 'linux') context.skip('only Linux has /proc');
     await expect(makeDirectories('/proc/rollcall')).rejects.toThrow(/does not allow subdirectories/);
     await expect(lockDirectory('/proc/rollcall')).rejects.toMatchObject({ kind: 'io', file: '/proc/rollcall' });

@@ -24,23 +24,23 @@ const base = { index: 41, term: 3, hash: '0123456789abcdef' };
 const written = (membership: Membership): unknown => JSON.parse(JSON.stringify(membershipJson(membership)));
 
 describe('a membership in JSON', () => {
-  it('comes back whole', () => {
+  it('round-trips', () => {
     expect(membershipOf(written(joint))).toEqual(joint);
   });
 
-  it('has voters alone where there is nothing else, as the first version wrote it', () => {
+  it("uses the first version's form if there are only voters", () => {
     const plain = { ...joint, outgoing: [], learners: [], learnersNext: [], removedIds: [] };
     expect(Object.keys(written(plain) as object)).toEqual(['voters']);
     expect(membershipOf(written(plain))).toEqual(plain);
   });
 
-  it('is read from the first version in whatever order its voters are', () => {
+  it("accepts unsorted voters in the first version's form", () => {
     const voters = ['c', 'a', 'b'].map(member);
     expect(membershipOf({ voters })?.voters.map(({ id }) => id)).toEqual(['a', 'b', 'c']);
     expect(membershipOf({ ...joint, voters: ['d', 'a'].map(member) })).toBeUndefined();
   });
 
-  it('is refused with a field missing, unknown or of another kind', () => {
+  it('is rejected if a field is missing, unknown or of the wrong type', () => {
     const { removedIds, ...short } = joint;
     expect(removedIds).toEqual(['x']);
     const others: unknown[] = [
@@ -61,7 +61,7 @@ describe('a membership in JSON', () => {
     for (const other of others) expect(membershipOf(other)).toBeUndefined();
   });
 
-  it('is carried whole by compaction mark, state pointer and head of a snapshot', async () => {
+  it('round-trips through the log checkpoint, state pointer and snapshot header', async () => {
     const mark = { base, membership: joint, firstSegment: 2, firstSequence: 7, durableSequence: 9 };
     expect(decodeMark(encodeMark(mark))).toEqual(mark);
     const disk = new MemoryDisk();
@@ -73,7 +73,7 @@ describe('a membership in JSON', () => {
     expect(decodeHeadJson(head.subarray(10))?.membership).toEqual(joint);
   });
 
-  it('fits into mark and head when it is as large as can be', () => {
+  it('fits into checkpoint and header at its maximum size', () => {
     const long = (at: number): Membership['voters'][number] => {
       const id = `${at}`.padStart(128, 'v');
       return { id, directoryId: 'f'.repeat(32), peerAddress: `"${at}`.padEnd(256, '"') };

@@ -63,7 +63,7 @@ async function loaded(directory: StateDirectory): Promise<Content> {
   return sink.content;
 }
 
-/** The directory holds exactly one of the two states, says which, and nothing else lies on the disk. */
+/** Expects exactly one of the two states on disk and nothing else. Returns which. */
 async function expectOldOrNew(directory: StateDirectory, disk: Disk): Promise<'old' | 'new'> {
   const content = await loaded(directory);
   const isNew = directory.installed !== undefined;
@@ -98,7 +98,7 @@ function conformance(name: string, withWorld: WithWorld): void {
 }
 
 function states(withWorld: WithWorld): void {
-  it('begins with an empty state that nobody installed', () =>
+  it('begins with an empty state and no installed snapshot', () =>
     withWorld(async (world) => {
       for (let start = 0; start < 2; start++) {
         const directory = await openStateDirectory(world);
@@ -109,7 +109,7 @@ function states(withWorld: WithWorld): void {
       }
     }));
 
-  it('keeps what was flushed, and then what was installed', () =>
+  it('persists a flushed state, and then an installed one', () =>
     withWorld(async (world) => {
       let directory = await openStateDirectory(world);
       await fill(directory);
@@ -126,7 +126,7 @@ function states(withWorld: WithWorld): void {
       await directory.close();
     }));
 
-  it('goes on with the active state after a flush that failed, once it was opened again', () =>
+  it('can reopen the active state after a failed flush', () =>
     withWorld(async (world) => {
       const directory = await openStateDirectory(world);
       await fill(directory);
@@ -149,7 +149,7 @@ function states(withWorld: WithWorld): void {
       await again.close();
     }));
 
-  it('forgets a discarded state, and takes the next one', () =>
+  it('removes a discarded state and accepts the next', () =>
     withWorld(async (world) => {
       const directory = await openStateDirectory(world);
       await fill(directory);
@@ -185,7 +185,7 @@ function stops(withWorld: WithWorld): void {
     }),
   );
 
-  it.each(steps.slice(0, 7))('makes the first state again when it was stopped after "%s"', (step) =>
+  it.each(steps.slice(0, 7))('recreates the initial state if stopped after "%s"', (step) =>
     withWorld(async (world) => {
       await expect(openStateDirectory({ ...world, onStep: stopAt(step) })).rejects.toThrow(Stopped);
       const directory = await openStateDirectory(world);
@@ -197,7 +197,7 @@ function stops(withWorld: WithWorld): void {
 }
 
 function damage(withWorld: WithWorld): void {
-  it('starts over from a damaged state and keeps what was installed', () =>
+  it('starts over from a corrupt state and keeps the installed base', () =>
     withWorld(async (world) => {
       const directory = await openStateDirectory(world);
       await fill(directory);
@@ -213,7 +213,7 @@ function damage(withWorld: WithWorld): void {
       await again.close();
     }));
 
-  it('refuses a missing or damaged state, and starts over when it is told to', () =>
+  it('rejects a missing or corrupt state, and starts over on request', () =>
     withWorld(async (world) => {
       const directory = await openStateDirectory(world);
       await install(directory);
@@ -231,7 +231,7 @@ function damage(withWorld: WithWorld): void {
       await again.close();
     }));
 
-  it('refuses states whose pointer is gone, and starts over when it is told to', () =>
+  it('rejects states without a pointer, and starts over on request', () =>
     withWorld(async (world) => {
       const directory = await openStateDirectory(world);
       await fill(directory);
@@ -255,7 +255,7 @@ conformance('LevelDB', (work) =>
 conformance('its twin in memory', (work) => work(memoryWorld()));
 
 describe('a crash of the state directory', () => {
-  /** Runs `work` until it has made `turns` steps, then ends the process; the world that the next process finds. */
+  /** Runs `work` for `turns` steps, then ends the process. Returns the world that the next process finds. */
   async function ended(
     end: 'killed' | 'power lost',
     world: { readonly disk: MemoryDisk; readonly engine: MemoryStateEngine },
@@ -274,7 +274,7 @@ describe('a crash of the state directory', () => {
       },
     );
     for (let turn = 0; turn < turns && !done; turn++) await Promise.resolve();
-    // What the process would say after its end is no failure of it.
+    // Errors after the simulated crash do not count.
     expect(failure).toBeUndefined();
     if (end === 'killed') {
       const disk = world.disk.kill();
@@ -340,7 +340,7 @@ describe('the pointer file', () => {
     return world;
   }
 
-  it('is refused with any bit flipped and cut at any byte', async () => {
+  it('is rejected after any bit flip or truncation', async () => {
     const world = await installed();
     const whole = world.disk.contentOf('state/CURRENT-STATE');
     for (let bit = 0; bit < whole.length * 8; bit++) {
@@ -357,7 +357,7 @@ describe('the pointer file', () => {
     }
   });
 
-  it.each(['write', 'sync', 'rename'] as const)('ends the use of the directory when its %s fails', async (step) => {
+  it.each(['write', 'sync', 'rename'] as const)('disables the directory when its %s fails', async (step) => {
     const { disk, engine } = memoryWorld();
     const directory = await openStateDirectory({ disk, engine });
     await fill(directory);
@@ -401,7 +401,7 @@ describe('the order of calls of a state directory', () => {
     ],
   ];
 
-  it.each(misuses)('refuses %s', async (_what, misuse) => {
+  it.each(misuses)('rejects %s', async (_what, misuse) => {
     const directory = await openStateDirectory(memoryWorld());
     await expect(misuse(directory)).rejects.toThrow(InvariantError);
   });

@@ -22,12 +22,12 @@ const mark = {
 describe('the envelope of a value', () => {
   const key = Buffer.from('i/default/web/a');
 
-  it('is on disk what it was when the format was fixed', () => {
+  it('keeps its on-disk format', () => {
     expect(sealValue(key, Buffer.from('payload')).toString('hex')).toBe('015e4e96ae7061796c6f6164');
     expect(openValue(key, Buffer.from('015e4e96ae7061796c6f6164', 'hex'), 'f').toString()).toBe('payload');
   });
 
-  it('gives back any payload, and nothing for another key or with any bit flipped', () => {
+  it('round-trips any payload, and detects a wrong key or a bit flip', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.nat(), (payload, random) => {
         const sealed = sealValue(key, payload);
@@ -41,7 +41,7 @@ describe('the envelope of a value', () => {
     );
   });
 
-  it('is refused when it is cut, with the key in the message', () => {
+  it('is rejected if truncated, with the key in the message', () => {
     const sealed = sealValue(key, Buffer.from('payload'));
     for (let length = 0; length < sealed.length; length++) {
       expect(() => openValue(key, sealed.subarray(0, length), 'state/data-1')).toThrow(/"i\/default\/web\/a"/);
@@ -50,7 +50,7 @@ describe('the envelope of a value', () => {
 });
 
 describe('formats of the state', () => {
-  it('reads and writes a mark as it was when the format was fixed, and nothing else', () => {
+  it('keeps the checkpoint format, and rejects anything else', () => {
     const golden =
       '{"index":41,"term":3,"prefixHash":"0123456789abcdef","revision":40,' +
       '"stateHash":"00112233445566778899aabbccddeeff"}';
@@ -72,7 +72,7 @@ describe('formats of the state', () => {
     for (const other of others) expect(decodeStateMark(Buffer.from(other))).toBeUndefined();
   });
 
-  it('reads and writes a pointer as it was when the format was fixed', async () => {
+  it('keeps the pointer format', async () => {
     const disk = new MemoryDisk();
     await disk.makeDirectory('state');
     const base = { index: 41, term: 3, hash: '0123456789abcdef' };
@@ -87,7 +87,7 @@ describe('formats of the state', () => {
     expect(await readPointer(disk, 'state')).toEqual(pointer);
   });
 
-  it('reads and writes the head of a snapshot as it was when the format was fixed', () => {
+  it('keeps the snapshot header format', () => {
     const head = encodeHead({ mark, membership: noMembership });
     expect(head.subarray(0, 10).toString('hex')).toBe('5243534e000100000096');
     expect(head.subarray(10).toString()).toBe(
@@ -102,12 +102,12 @@ describe('formats of the state', () => {
     ['an unknown field', [{ ...voter, weight: 1 }]],
     ['more members than anyone runs', Array.from({ length: 101 }, () => voter)],
     ['no list', voter],
-  ])('refuses a membership with %s', (_what, voters) => {
+  ])('rejects a membership with %s', (_what, voters) => {
     expect(decodeHeadJson(Buffer.from(JSON.stringify({ mark, membership: { voters: [voter] } })))).toBeDefined();
     expect(decodeHeadJson(Buffer.from(JSON.stringify({ mark, membership: { voters } })))).toBeUndefined();
   });
 
-  it('knows its own directories by name', () => {
+  it('recognizes state directories by name', () => {
     expect(['data-1', 'data-20', 'data-0', 'data-01', 'data-', 'data-1x', 'lost+found'].map(stateNumber)).toEqual([
       1,
       20,
@@ -117,7 +117,7 @@ describe('formats of the state', () => {
 });
 
 describe('taking changes in slices', () => {
-  it('hands a removal over without a value', async () => {
+  it('passes a removal without a value', async () => {
     const seen: unknown[] = [];
     await takeInSlices([{ key: 'k', value: undefined }], new SystemClock(), (key, sealed) => {
       seen.push([key.toString(), sealed]);

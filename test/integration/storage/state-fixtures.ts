@@ -10,7 +10,7 @@ import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.t
 import type { StateSink } from '../../../src/core/storage/state/state-loader.ts';
 import type { FlatState, StateChange, StateMark } from '../../../src/core/storage/state/state-store.ts';
 
-/** A content, keyed by the text of the key. */
+/** A state's records by key. */
 export type Content = ReadonlyMap<string, Buffer>;
 
 export const membership: MembershipRecord = votersOnly(
@@ -42,7 +42,7 @@ export class HashingSink implements StateSink {
   }
 }
 
-/** A mark that fits `content`. */
+/** A checkpoint that matches `content`. */
 export function markOf(index: number, content: Content, term = 1): StateMark {
   const sink = new HashingSink();
   for (const [key, value] of content) sink.add(key, value);
@@ -69,8 +69,7 @@ export function sortedChanges(content: Content): StateChange[] {
   return changesOf(content).toSorted((one, other) => Buffer.compare(Buffer.from(one.key), Buffer.from(other.key)));
 }
 
-/** Quicker by far than toEqual for thousands of values. */
-/** Stands for records that a state has in memory. */
+/** Simulates records that a state holds in memory. */
 export function heldRange(prefix: string, content: Content): HeldRange {
   return {
     prefix,
@@ -88,6 +87,7 @@ export async function flatContent(flat: FlatState): Promise<Content> {
   return content;
 }
 
+/** Much faster than toEqual for thousands of values. */
 export function sameContent(one: Content, other: Content): boolean {
   return one.size === other.size && [...one].every(([key, value]) => other.get(key)?.equals(value) === true);
 }
@@ -109,7 +109,7 @@ export async function withDirectory<T>(work: (directory: string) => Promise<T>):
   }
 }
 
-/** The real clock, counting how often somebody let the loop go on. */
+/** The real clock, counting yields to the event loop. */
 export class CountingClock implements Clock {
   turns = 0;
   readonly #clock = new SystemClock();

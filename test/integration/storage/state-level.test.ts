@@ -53,7 +53,7 @@ async function filledState(path: string): Promise<History> {
   return history;
 }
 
-/** Loads and checks a state; the index it stands at and its content, or what was thrown. */
+/** Loads and verifies a state. Returns its index and content, or the error. */
 async function load(path: string): Promise<{ readonly index: number; readonly content: Content } | Error> {
   let store: LevelStateStore | undefined;
   try {
@@ -70,10 +70,10 @@ async function load(path: string): Promise<{ readonly index: number; readonly co
 }
 
 /**
- * Damages copies of a state and loads them. Each must be refused, or hold what one of the flushes wrote: an older flush
- * is what a crash may leave as well, and whoever opens the state compares its index with the log.
+ * Corrupts copies of a state and loads them. Each must be rejected or match one of the flushes. An older flush is
+ * acceptable: a crash can leave one too, and startup compares its index with the log.
  *
- * @returns How many were refused.
+ * @returns The number of rejected copies.
  */
 async function damageCopies(rounds: number, damage: (copy: string, round: number) => Promise<void>): Promise<number> {
   return withDirectory(async (directory) => {
@@ -115,7 +115,7 @@ async function fileNamed(path: string, pattern: RegExp): Promise<string> {
   return join(path, found);
 }
 
-describe('a damaged LevelDB directory', () => {
+describe('a corrupt LevelDB directory', () => {
   const damages: [string, (path: string) => Promise<unknown>][] = [
     ['CURRENT is gone', (path) => rm(join(path, 'CURRENT'))],
     ['CURRENT is empty', (path) => truncate(join(path, 'CURRENT'), 0)],
@@ -127,7 +127,7 @@ describe('a damaged LevelDB directory', () => {
     ['everything is gone', (path) => rm(path, { recursive: true })],
   ];
 
-  it.each(damages)('is refused without being changed when %s', (_what, damage) =>
+  it.each(damages)('is rejected without being changed when %s', (_what, damage) =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
       await filledState(path);
@@ -139,7 +139,7 @@ describe('a damaged LevelDB directory', () => {
     }),
   );
 
-  it('gives a flushed content or an error for any flipped bit, never another content', async () => {
+  it('yields a flushed state or an error after any bit flip, never wrong data', async () => {
     const random = new SeededRandom(1);
     const refused = await damageCopies(160, async (copy, round) => {
       const names = (await readdir(copy)).filter((name) => /^(MANIFEST|CURRENT$)|\.(ldb|log)$/.test(name));
@@ -150,7 +150,7 @@ describe('a damaged LevelDB directory', () => {
     expect(refused).toBeGreaterThan(50);
   });
 
-  it('gives a flushed content or an error when its manifest, its log or a table is cut anywhere', async () => {
+  it('yields a flushed state or an error if its manifest, log or a table is truncated', async () => {
     const random = new SeededRandom(2);
     const patterns = [/^MANIFEST/, /\.log$/, /\.ldb$/];
     const refused = await damageCopies(45, async (copy, round) => {
@@ -162,7 +162,7 @@ describe('a damaged LevelDB directory', () => {
 });
 
 describe('LevelStateStore on a real disk', () => {
-  it('refuses everything after a write that LevelDB could not make', () =>
+  it('rejects every call after a failed LevelDB write', () =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
       await newState(path);
@@ -178,7 +178,7 @@ describe('LevelStateStore on a real disk', () => {
       await store.close();
     }));
 
-  it('refuses a directory that is open elsewhere, by name', () =>
+  it('rejects a directory that is open elsewhere, and names it', () =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
       await newState(path);
@@ -196,7 +196,7 @@ describe('LevelStateStore on a real disk', () => {
       await expect(LevelStateStore.open(path, clock)).rejects.toMatchObject({ kind: 'damaged' });
     }));
 
-  it('does not make a new state over an old one', () =>
+  it('does not overwrite an existing state', () =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
       const history = await filledState(path);

@@ -25,7 +25,7 @@ stateStoreSuite('MemoryStateStore', async (counting) => {
 });
 
 describe('the faults of LevelDB, replayed in memory', () => {
-  it('0.1: a full disk ends the use of the store, so nothing that is lost later is acknowledged', async () => {
+  it('0.1: a full disk disables the store, so no write is acknowledged and then lost', async () => {
     const medium = await newMedium();
     const content = someContent(5, 20);
     const store = MemoryStateStore.open('memory', medium, clock);
@@ -68,13 +68,13 @@ describe('the faults of LevelDB, replayed in memory', () => {
     }
   });
 
-  it('0.3: a state without the file CURRENT is refused, not started empty', async () => {
+  it('0.3: a state without the file CURRENT is rejected, not started empty', async () => {
     const medium = await newMedium();
     medium.loseCurrent();
     expect(() => MemoryStateStore.open('memory', medium, clock)).toThrow(/CURRENT/);
   });
 
-  it('0.5: a crash takes un-synced batches in any order, and synced ones only from the end', async () => {
+  it('0.5: a crash loses any unsynced batches, but synced ones only from the end', async () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const medium = await newMedium();
@@ -95,7 +95,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
     expect(seen.size).toBe(12);
   });
 
-  it('0.5: nothing is lost of what was flushed before the directory was synced', async () => {
+  it('0.5: flushes before a directory sync are never lost', async () => {
     for (let seed = 0; seed < 20; seed++) {
       const medium = await newMedium();
       const store = MemoryStateStore.open('memory', medium, clock);

@@ -46,12 +46,12 @@ async function encoded(content: Content): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** What the decoder makes of `bytes` that come in chunks of `chunkBytes`. */
+/** Decodes `bytes` in chunks of `chunkBytes`. */
 function decoded(bytes: Buffer, chunkBytes = chunkBytesMax): { readonly pairs: StateChange[]; readonly index: number } {
   const decoder = new SnapshotDecoder();
   const pairs: StateChange[] = [];
   for (let at = 0; at < bytes.length; at += chunkBytes) {
-    // A copy that is overwritten afterwards: nothing but the pairs may look into a chunk later.
+    // This copy is overwritten afterwards: only the returned pairs may keep references into a chunk.
     const chunk = Buffer.from(bytes.subarray(at, at + chunkBytes));
     for (const { key, value } of decoder.push(chunk)) pairs.push({ key, value: Buffer.from(value ?? []) });
     chunk.fill(0xff);
@@ -81,7 +81,7 @@ function stream(records: readonly Buffer[], head = encodeHead({ mark: markOf(7, 
 }
 
 describe('a snapshot on the wire', () => {
-  it('is what was sent, whatever the chunks are', async () => {
+  it('round-trips with any chunk size', async () => {
     const key = fc.string({ minLength: 1, maxLength: 20, unit: 'grapheme' });
     const pairs = fc.uniqueArray(fc.tuple(key, fc.uint8Array({ maxLength: 60 })), { selector: ([one]) => one });
     await fc.assert(
@@ -115,7 +115,7 @@ describe('a snapshot on the wire', () => {
     expect([...found].every(([key, value]) => content.get(key)?.equals(value) === true)).toBe(true);
   });
 
-  it('is read no further than it is asked for', async () => {
+  it('is read lazily', async () => {
     const { directory } = await memoryDirectory();
     const snapshot = await snapshotOf(someContent(5_000, 500), directory);
     let batches = 0;
@@ -137,8 +137,8 @@ describe('a snapshot on the wire', () => {
   });
 });
 
-describe('a broken snapshot', () => {
-  it('is noticed when it ends at any byte, and when it goes on', async () => {
+describe('a corrupt snapshot', () => {
+  it('is detected if truncated at any byte, or followed by extra data', async () => {
     const bytes = await encoded(someContent(6, 20));
     for (let length = 0; length < bytes.length; length++) {
       expect(() => decoded(bytes.subarray(0, length))).toThrow(SnapshotStreamError);
@@ -150,7 +150,7 @@ describe('a broken snapshot', () => {
     );
   });
 
-  it('is noticed with any bit flipped', async () => {
+  it('is detected after any bit flip', async () => {
     const bytes = await encoded(someContent(3, 20));
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = Buffer.from(bytes);
@@ -159,7 +159,7 @@ describe('a broken snapshot', () => {
     }
   });
 
-  it('is noticed when chunks are lost, repeated or swapped', async () => {
+  it('is detected when chunks are lost, repeated or swapped', async () => {
     const bytes = await encoded(someContent(40, 30));
     const parts = Array.from({ length: Math.ceil(bytes.length / 100) }, (_, n) =>
       bytes.subarray(n * 100, (n + 1) * 100),
@@ -195,20 +195,20 @@ describe('a broken snapshot', () => {
     ['an unknown field in its head', stream([], withUnknownField), /cannot be read/],
     ['an unknown tag', stream([Buffer.from([3])]), /unknown tag 3/],
     ['another beginning', Buffer.from('GET / HTTP/1.1\r\n'), /is not a snapshot/],
-    // Refused before anything is allocated or waited for: nothing follows these lengths.
-    ['a head over its bound', withLongHead.subarray(0, 10), /head of 262145 bytes/],
-    ['a key over its bound', Buffer.concat([head, record(none, none, stateKeyBytesMax + 1)]), /key of 4097 bytes/],
+    // Rejected before anything is allocated or waited for: nothing follows these lengths.
+    ['an oversized header', withLongHead.subarray(0, 10), /head of 262145 bytes/],
+    ['an oversized key', Buffer.concat([head, record(none, none, stateKeyBytesMax + 1)]), /key of 4097 bytes/],
     [
       'a value over its bound',
       Buffer.concat([head, record(none, none, 1, stateValueBytesMax + 1)]),
       /value of 16777217 bytes/,
     ],
-  ])('with %s is refused', (_what, bytes, message) => {
+  ])('with %s is rejected', (_what, bytes, message) => {
     expect(() => decoded(bytes)).toThrow(SnapshotStreamError);
     expect(() => decoded(bytes)).toThrow(message);
   });
 
-  it('with a chunk over its bound is refused, and not decoded on', () => {
+  it('with an oversized chunk is rejected, and disables the decoder', () => {
     const decoder = new SnapshotDecoder();
     expect(() => decoder.push(Buffer.alloc(chunkBytesMax + 1))).toThrow(SnapshotStreamError);
     expect(() => decoder.push(Buffer.alloc(1))).toThrow(InvariantError);
@@ -246,7 +246,7 @@ describe('receiving a snapshot', () => {
     ['cut off in its head', (bytes: Buffer) => bytes.subarray(0, 20)],
     ['empty', (bytes: Buffer) => bytes.subarray(0, 0)],
     ['damaged', (bytes: Buffer) => Buffer.from(bytes).fill(0, bytes.length - 200, bytes.length - 150)],
-  ])('leaves nothing of one that is %s, and takes the next', async (_what, change) => {
+  ])('discards a snapshot that is %s, and accepts the next', async (_what, change) => {
     const bytes = await encoded(content);
     const { directory, disk } = await memoryDirectory();
     const before = await disk.list('state');
@@ -257,7 +257,7 @@ describe('receiving a snapshot', () => {
     expect((await directory.activate(staged)).mark.index).toBe(7);
   });
 
-  it('leaves nothing of one whose sender breaks off, and throws what the sender threw', async () => {
+  it('discards the snapshot and rethrows if the sender fails', async () => {
     const bytes = await encoded(content);
     const { directory, disk } = await memoryDirectory();
     const before = await disk.list('state');
@@ -269,7 +269,7 @@ describe('receiving a snapshot', () => {
     expect(await disk.list('state')).toEqual(before);
   });
 
-  it('stores nothing of one that is not accepted, and stops its sender', async () => {
+  it('stores nothing from a rejected snapshot, and stops its sender', async () => {
     const bytes = await encoded(content);
     const { directory, disk } = await memoryDirectory();
     let stopped = false;
@@ -288,7 +288,7 @@ describe('receiving a snapshot', () => {
     expect(disk.count('make-directory')).toBe(2);
   });
 
-  it('takes a chunk only after the one before was stored', async () => {
+  it('reads a chunk only after storing the previous one', async () => {
     const bytes = await encoded(content);
     const { directory } = await memoryDirectory();
     let storing = false;
@@ -320,7 +320,7 @@ describe('receiving a snapshot', () => {
 });
 
 describe('loading a state', () => {
-  it('hands mark and pairs over in order and says how many', async () => {
+  it('passes the checkpoint and pairs in order, and returns the count', async () => {
     const content = someContent(1_200, 10);
     const { directory } = await memoryDirectory();
     await directory.store.flush(changesOf(content), markOf(7, content));
@@ -331,7 +331,7 @@ describe('loading a state', () => {
     expect(sameContent(sink.content, content)).toBe(true);
   });
 
-  it('refuses a content whose hash is not the stored one, naming both', async () => {
+  it('rejects a hash mismatch and reports both hashes', async () => {
     const content = someContent(5, 10);
     const { directory } = await memoryDirectory();
     const mark = { ...markOf(7, content), stateHash: 'ab'.repeat(16) };

@@ -1,6 +1,6 @@
 import type { InstanceFilter } from '../../../src/core/filter/types.ts';
 
-/** Asks for nothing. */
+/** The empty filter. */
 export const anyInstance: InstanceFilter = {
   tags: [],
   metadata: [],

@@ -45,7 +45,7 @@ function matches(filter: Partial<InstanceFilter>, spec: Spec): boolean {
   return compileFilter({ ...anyInstance, ...filter }).matches(viewOf(spec));
 }
 
-/** The same, said on the decoded instance. */
+/** Reference implementation on the decoded instance. */
 function simplyMatches(filter: InstanceFilter, spec: Spec): boolean {
   const metadata = spec.metadata ?? {};
   const version = parseVersion(spec.version ?? '');
@@ -97,7 +97,7 @@ const condition: fc.Arbitrary<MetadataCondition> = fc.oneof(
   fc.record({ key, operator: fc.constant('in'), values: fc.array(value, { minLength: 1, maxLength: 3 }) }),
   fc.record({ key, operator: fc.constant('exists') }),
 );
-/** Mostly nothing, or hardly an instance would match. */
+/** Usually empty; otherwise hardly any instance would match. */
 function rarely<T>(nothing: T, something: fc.Arbitrary<T>): fc.Arbitrary<T> {
   return fc.oneof({ weight: 3, arbitrary: fc.constant(nothing) }, { weight: 1, arbitrary: something });
 }
@@ -120,7 +120,7 @@ const filter: fc.Arbitrary<InstanceFilter> = fc
   .map(([one, except]) => ({ ...one, except: except.filter((exception) => compileFilter(exception) !== matchAll) }));
 
 describe('a filter', () => {
-  it('judges as a simple second version does on the decoded instance', () => {
+  it('agrees with a reference implementation', () => {
     let matched = 0;
     fc.assert(
       fc.property(filter, spec, (one, instance) => {
@@ -130,12 +130,12 @@ describe('a filter', () => {
       }),
       { numRuns: 8_000, seed: 20_261_121 },
     );
-    // Neither answer is rare: the property is about both.
+    // Both outcomes must be common for the property to mean anything.
     expect(matched).toBeGreaterThan(1_000);
     expect(matched).toBeLessThan(7_000);
   });
 
-  it('matches every instance where it asks for nothing', () => {
+  it('matches every instance if it is empty', () => {
     const filters = [
       anyInstance,
       { ...anyInstance, statuses: statusNames },
@@ -146,7 +146,7 @@ describe('a filter', () => {
     expect(matchAll.matches(viewOf({}))).toBe(true);
   });
 
-  it('takes an instance that says nothing of itself as UP', () => {
+  it('treats an instance without a status as UP', () => {
     expect([0, 1, 2, 3, 4].map((status) => matches({ statuses: ['UP'] }, { status }))).toEqual([
       true,
       false,
@@ -159,7 +159,7 @@ describe('a filter', () => {
     expect(matches({ statuses: ['DOWN', 'STARTING'] }, { status: 4 })).toBe(true);
   });
 
-  it('asks for each tag, and for the whole of it', () => {
+  it('requires an exact match for every tag', () => {
     expect(matches({ tags: ['a', 'b'] }, { tags: ['b', 'x', 'a'] })).toBe(true);
     expect(matches({ tags: ['a', 'b'] }, { tags: ['a', 'x'] })).toBe(false);
     expect(matches({ tags: ['ab'] }, { tags: ['a', 'abc', 'b'] })).toBe(false);
@@ -169,7 +169,7 @@ describe('a filter', () => {
     expect(matches({ tags: sixteen }, { tags: all.filter((tag) => tag !== 'tag-15') })).toBe(false);
   });
 
-  it('asks for each condition on the metadata, also for several of one key', () => {
+  it('requires every metadata condition, including several on one key', () => {
     const metadata = { team: 'core', canary: '', tier: '1' };
     const equals = (name: string, text: string): MetadataCondition => ({
       key: name,
@@ -186,7 +186,7 @@ describe('a filter', () => {
     expect(matches({ metadata: [{ key: 'core', operator: 'exists' }] }, { metadata })).toBe(false);
   });
 
-  it('reads a pair of metadata whatever the order of its parts, and what a later version may add', () => {
+  it('reads metadata fields in any order, and skips unknown fields', () => {
     const pair = new WireWriter().string(2, 'core').uint(3, 9).string(1, 'team').finish();
     const encoded = new WireWriter().bytesPresent(8, pair).uint(99, 5).bytesPresent(100, new Uint8Array(300)).finish();
     const view = new WireWriter().bytesPresent(1, encoded).finish();
@@ -194,7 +194,7 @@ describe('a filter', () => {
     expect(one.matches(view)).toBe(true);
   });
 
-  it('asks for one endpoint with all that is asked of endpoints', () => {
+  it('requires one endpoint to meet all endpoint conditions', () => {
     const endpoints = [
       { name: 'main', protocol: 'grpc', address: '10.0.0.1', port: 7400 },
       { name: 'http', protocol: 'http', address: '10.0.0.2', port: 80 },
@@ -206,7 +206,7 @@ describe('a filter', () => {
     expect(matches({ ids: ['cart'] }, { endpoints })).toBe(false);
   });
 
-  it('leaves out what one of its exceptions matches', () => {
+  it('excludes instances that match an exception', () => {
     const except = [
       { ...anyInstance, tags: ['canary'] },
       { ...anyInstance, zones: ['a'], statuses: ['DOWN' as const] },
@@ -217,7 +217,7 @@ describe('a filter', () => {
     expect(matches({ except, tags: ['blue'] }, {})).toBe(false);
   });
 
-  it('asks for zone and region', () => {
+  it('matches zone and region', () => {
     const locality = { region: 'eu', zone: 'eu-1' };
     expect(matches({ zones: ['eu-2', 'eu-1'] }, { locality })).toBe(true);
     expect(matches({ zones: ['eu'] }, { locality })).toBe(false);
@@ -227,7 +227,7 @@ describe('a filter', () => {
     expect(matches({ zones: ['eu-1'] }, { locality: { region: 'eu' } })).toBe(false);
   });
 
-  it('judges the same version alike however many others come between', () => {
+  it('matches versions consistently when the cache overflows', () => {
     const one = compileFilter({ ...anyInstance, versionRange: '1.x' });
     for (let i = 0; i < 200; i++) {
       expect(one.matches(viewOf({ version: `1.0.${i}` }))).toBe(true);
@@ -237,19 +237,19 @@ describe('a filter', () => {
     }
   });
 
-  it('is never made of a range that is none', () => {
+  it('throws on an invalid version range', () => {
     expect(() => compileFilter({ ...anyInstance, versionRange: 'latest' })).toThrow(InvariantError);
   });
 });
 
 describe('the key of a filter', () => {
-  it('is that of the first release where it asks for nothing newer: tokens of pages have it', () => {
+  it("keeps the first release's form if no newer field is used, since page tokens contain it", () => {
     expect(compileFilter({ ...anyInstance, tags: ['a'], versionRange: '1.2.3' }).key).toBe(
       '[["a"],[],[],[],[],"=1.2.3"]',
     );
   });
 
-  it('is the same for filters that mean the same', () => {
+  it('is equal for equivalent filters', () => {
     const shuffled = filter.chain((one) =>
       fc
         .tuple(
@@ -278,7 +278,7 @@ describe('the key of a filter', () => {
     );
   });
 
-  it('differs wherever the answer may', () => {
+  it('differs for filters that may match differently', () => {
     fc.assert(
       fc.property(filter, filter, fc.array(spec, { minLength: 5, maxLength: 5 }), (a, b, specs) => {
         const [one, other] = [compileFilter(a), compileFilter(b)];

@@ -1,8 +1,8 @@
-// Ranges of versions, said in the simplest way: numbers that are written are compared, those left open are not. No
-// range is taken apart into bounds.
+// Reference implementation of version ranges. It compares the given numbers and ignores wildcards, without expanding a
+// range into bounds.
 
 export interface SimpleVersion {
-  /** Three; in a range also fewer: the others are open. */
+  /** Three numbers. A range may have fewer; the rest are wildcards. */
   readonly numbers: readonly number[];
   readonly prerelease: readonly string[];
 }
@@ -63,7 +63,7 @@ function isFrom(version: SimpleVersion, named: SimpleVersion): boolean {
   return holds(version, { operator: '>=', version: named });
 }
 
-/** How many numbers `^` holds fast: up to the first that is not 0, or all that are written. */
+/** How many numbers `^` pins: up to the first that is not 0, or all that are written. */
 function significant(numbers: readonly number[]): number {
   const first = numbers.findIndex((number) => number > 0);
   return first === -1 ? numbers.length : first + 1;
@@ -73,7 +73,7 @@ function startsAlike(version: SimpleVersion, named: SimpleVersion, count: number
   return same(version.numbers.slice(0, count), named.numbers.slice(0, count));
 }
 
-/** A prerelease of the very first version that the open numbers mean comes before it. */
+/** Whether this is a prerelease of the lowest version that the wildcards match. */
 function isBeforeFirst(version: SimpleVersion, numbers: readonly number[]): boolean {
   if (numbers.length === 0) return false;
   return version.prerelease.length > 0 && same(version.numbers, [...numbers, 0, 0].slice(0, 3));
@@ -86,7 +86,7 @@ function next(numbers: readonly number[]): readonly number[] {
 function ordered(a: SimpleVersion, b: SimpleVersion): number {
   const order = orderOfNumbers(a.numbers, b.numbers);
   if (order !== 0) return order;
-  // What comes first in this order: numbers, other texts; a list that ends first; at last the release.
+  // Numeric identifiers sort before others, shorter lists before longer ones, and the release last.
   const key = ({ prerelease }: SimpleVersion): string =>
     prerelease.length === 0
       ? '~'
@@ -110,7 +110,7 @@ export function versionText({ numbers, prerelease }: SimpleVersion): string {
   return numbers.join('.') + (prerelease.length === 0 ? '' : `-${prerelease.join('.')}`);
 }
 
-/** @param style Any number: chooses among the ways to write the same. */
+/** @param style Any number; selects among equivalent spellings. */
 export function rangeText(alternatives: readonly SimpleAlternative[], style: number): string {
   const space = ' '.repeat(style % 3);
   return alternatives

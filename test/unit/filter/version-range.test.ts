@@ -18,7 +18,7 @@ function isIn(version: string, text: string): boolean {
   return isInRange(parsed, rangeOf(text));
 }
 
-/** What npm says of them. */
+/** Expected results, according to npm. */
 const cases: readonly (readonly [range: string, inside: readonly string[], outside: readonly string[]])[] = [
   ['1.2.3', ['1.2.3', '1.2.3+build'], ['1.2.4', '1.2.3-0', '1.2.2']],
   ['=1.2.3', ['1.2.3'], ['1.2.4']],
@@ -117,7 +117,7 @@ describe('a range of versions', () => {
     expect(outside.filter((version) => isIn(version, text))).toEqual([]);
   });
 
-  it.each(problems)('names what is wrong with %j', (text, problem) => {
+  it.each(problems)('explains why %j is invalid', (text, problem) => {
     expect(parseVersionRange(text)).toEqual({ kind: 'problem', problem });
   });
 
@@ -131,7 +131,7 @@ describe('a range of versions', () => {
     expect(rangeOf(a).canonical).toBe(rangeOf(b).canonical);
   });
 
-  it('has another canonical text where it means something else', () => {
+  it('has different canonical texts for different ranges', () => {
     const texts = ['^1.2', '^1.3', '~1.2', '*', '>*', '1.2.3-a', '1.2.3', '^1.2 || 3', '1.2 - 1.4'];
     expect(new Set(texts.map((text) => rangeOf(text).canonical)).size).toBe(texts.length);
   });
@@ -160,7 +160,7 @@ const alternative: fc.Arbitrary<SimpleAlternative> = fc.oneof(
   fc.record({ kind: fc.constant('hyphen'), from: written, to: written }),
 );
 
-describe('against a simple second version', () => {
+describe('against a reference implementation', () => {
   it('every version is in the same ranges', () => {
     const ranges = fc.array(alternative, { minLength: 1, maxLength: 3 });
     fc.assert(
@@ -183,7 +183,7 @@ describe('against a simple second version', () => {
     );
   });
 
-  it('whatever the text, it is a range or has a problem', () => {
+  it('returns a range or an error for any text', () => {
     const text = fc.array(fc.constantFrom(...Array.from('0123456789.-+xX*^~<>=| ab\té')), { maxLength: 20 });
     fc.assert(
       fc.property(text, (units) => {

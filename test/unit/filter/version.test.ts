@@ -63,7 +63,7 @@ const none = [
 ];
 
 describe('a version', () => {
-  it('is of its precedence', () => {
+  it('is ordered by semver precedence', () => {
     const versions = ascending.map((text) => ({ text, version: parseVersion(text) }));
     for (const [i, a] of versions.entries()) {
       for (const [j, b] of versions.entries()) {
@@ -77,7 +77,7 @@ describe('a version', () => {
     }
   });
 
-  it.each(none.map((text) => [text]))('is not %j', (text) => {
+  it.each(none.map((text) => [text]))('rejects %j', (text) => {
     expect(parseVersion(text)).toBeUndefined();
   });
 
@@ -85,7 +85,7 @@ describe('a version', () => {
     expect(parseVersion(text)).toEqual({ major: 1, minor: 2, patch: 3, prerelease: ['rc', '1'] });
   });
 
-  it('is the same whatever its build metadata', () => {
+  it('ignores build metadata', () => {
     expect(parseVersion('1.2.3-rc.1+001.sha-5')).toEqual(parseVersion('1.2.3-rc.1'));
     expect(parseVersion('1.2.3+a-b')).toEqual({ major: 1, minor: 2, patch: 3, prerelease: [] });
   });

@@ -30,8 +30,8 @@ const idOf = (number: number): string => hashOf(number).slice(0, 12);
 const idsIn = (driver: Driver): readonly string[] =>
   [...tokensIn(driver.state.table(accessTableName))].map(({ id }) => id);
 
-describe('the table of rights', () => {
-  it('knows a repeat, and refuses a second token of one name', () => {
+describe('the access table', () => {
+  it('detects a retry, and rejects a second token with the same name', () => {
     const { change } = started();
     const token = { kind: 'put-token', name: 'ci', expiresMs: 0, createdMs: 1, createdBy: 'cert:op' } as const;
     expect([change(role), change(role)]).toEqual(['changed', 'unchanged']);
@@ -55,7 +55,7 @@ describe('the table of rights', () => {
     expect(idsIn(driver)).toEqual([2, 3].map(idOf));
   });
 
-  it('refuses one token too many of a name, and revokes all of them or one', () => {
+  it('limits the tokens per name, and revokes one or all of them', () => {
     const { change, driver, withdrawn } = started(8);
     const { tokensOfNameMax } = accessBounds;
     const token = { name: 'ci', createdMs: 1, expiresMs: 0, createdBy: 'cert:op' } as const;
@@ -78,12 +78,12 @@ describe('the table of rights', () => {
     expect(change({ kind: 'renew-token', ...token, hash })).toBe('changed');
     expect(change({ kind: 'revoke-token', name: 'ci' })).toBe('changed');
     expect([idsIn(driver), table.count('token'), table.count('name')]).toEqual([[], 0, 0]);
-    // The last one takes its name with it.
+    // Revoking the last token removes the name.
     change({ kind: 'put-token', ...token, hash: hashOf(1) });
     expect([change(one), table.count('name')]).toEqual(['changed', 0]);
   });
 
-  it('notes when a right was taken away, and only then', () => {
+  it('updates the withdrawal revision only when a permission is revoked', () => {
     const { change, driver, withdrawn } = started();
     change(role);
     change({ ...role, identities: ['cert:web', 'cert:db'] });
@@ -99,7 +99,7 @@ describe('the table of rights', () => {
     expect(withdrawn()).toBe(driver.state.position.revision);
   });
 
-  it('voids a command that was allowed before a right was taken away', () => {
+  it('rejects a command that was authorized before a permission was revoked', () => {
     const { change, driver } = started();
     change(role);
     const allowedAt = driver.state.position.revision;

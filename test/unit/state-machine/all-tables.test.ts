@@ -1,5 +1,5 @@
-// Commands of every kind in a random order, under bounds that they reach: no entry may end a member, and a member that
-// was loaded from disk goes on as the one that was not.
+// Random commands of every kind, under limits small enough to be reached. No entry may crash a member, and a member
+// loaded from disk must behave like one that kept running.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -16,11 +16,11 @@ import { command, Driver, reload } from '../../kit/support/state-machine/driver.
 import { type TableStep, tableSteps } from './table-steps.ts';
 import { type Present, resolve, type Step, steps } from './twin-steps.ts';
 
-/** The most that one of these commands needs: a token that is revoked, with the marks of its change. */
+/** The most events that one of these commands needs: a token revocation with its change markers. */
 const eventsMin = 4;
 const tables = ['access', 'config', 'drains', 'locks'];
 
-/** What the steps call a spec is one here, since drains read its version and zone. */
+/** Real specs for the steps' placeholders, since drains read the version and zone. */
 const specs: Readonly<Record<string, string>> = {
   one: specOf({ version: '1', locality: { zone: 'z/1' } }),
   two: specOf({ version: '2' }),
@@ -92,7 +92,7 @@ function expectBounds({ bounds, state }: Driver): void {
 }
 
 describe('a state with all tables', () => {
-  it('takes every entry under small bounds, and is the same after a load', () => {
+  it('applies every entry under small limits, and is identical after a load', () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(fc.nat(), entries, (seed, list) => {

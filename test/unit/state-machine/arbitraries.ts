@@ -136,7 +136,7 @@ const reasons = fc.constantFrom(
   'CHANGED_MEANWHILE' as const,
 );
 
-/** Those of before feature level 4. */
+/** The problems that predate feature level 4. */
 export const problems: readonly RefusalProblem[] = [
   'instance-absent',
   'instance-there',

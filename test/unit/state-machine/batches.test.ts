@@ -11,7 +11,7 @@ const batch = (items: readonly BatchItem[], lifetime: Lifetime = persistent): Co
 };
 
 describe('a batch', () => {
-  it('registers all its items at one revision, over whatever is there', () => {
+  it('registers all items in one revision, replacing existing instances', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('b')));
     const { result, events } = driver.apply(batch([item('c'), item('b'), item('a')]));
@@ -33,18 +33,18 @@ describe('a batch', () => {
     ]);
   });
 
-  it('grants one lease for all, which goes with its last instance', () => {
+  it('grants one shared lease, which ends with its last instance', () => {
     const driver = new Driver();
     const { result, leases } = driver.apply(batch([item('a'), item('b')], { kind: 'ttl', ttlMs: 5_000 }));
     expect(result).toMatchObject({ leaseId: 1, ttlMs: 5_000 });
     expect(leases).toEqual([{ kind: 'live', leaseId: 1, epoch: 1, ttlMs: 5_000 }]);
     expect(driver.state.lease(1)).toMatchObject({ instances: 2 });
-    // Registered again on a lease of its own, the first lets go of it; the last ends it.
+    // Re-registering the first instance detaches it from the lease; re-registering the last ends the lease.
     expect(driver.apply(batch([item('a')])).leases).toEqual([]);
     expect(driver.apply(batch([item('b')])).leases).toEqual([{ kind: 'ended', leaseId: 1, remaining: 0 }]);
   });
 
-  it('starts the time of a lease once', () => {
+  it('restarts an existing lease only once', () => {
     const driver = new Driver();
     driver.apply({ kind: 'grant-lease', ttlMs: 7_000 });
     const { result, leases } = driver.apply(batch([item('a'), item('b'), item('c')], { kind: 'lease', leaseId: 1 }));
@@ -53,7 +53,7 @@ describe('a batch', () => {
     expect(driver.state.lease(1)).toMatchObject({ instances: 3 });
   });
 
-  it('registers nothing where one item is refused, and names the first', () => {
+  it('registers nothing if an item is rejected, and names the first such item', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('there')));
     const { revision } = driver.state.position;
@@ -80,7 +80,7 @@ describe('a batch', () => {
     expect(driver.state.stateHash()).toBe(hash);
   });
 
-  it('keeps what is equal and persistent already where it is asked to, and only that', () => {
+  it('with keepEqual keeps only identical persistent instances', () => {
     const driver = new Driver();
     driver.apply(batch([item('a'), item('b')]));
     driver.apply(register(nameOf('leased'), { lifetime: { kind: 'ttl', ttlMs: 1_000 } }));
@@ -108,7 +108,7 @@ describe('a batch', () => {
       ],
     });
     expect(mixed.events).toHaveLength(4);
-    // What lives by a lease is not what was there before.
+    // A leased registration always replaces the instance.
     const leased = driver.apply(batch([item('a', keep)], { kind: 'ttl', ttlMs: 1_000 }));
     expect(leased.result).toMatchObject({ items: [{ status: 'replaced' }] });
     expect(driver.apply(batch([item('c', { ...keep, ifAbsent: true })])).result).toMatchObject({ kind: 'refused' });

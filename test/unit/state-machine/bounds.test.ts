@@ -23,7 +23,7 @@ describe('events of a revision', () => {
     const driver = new Driver();
     driver.apply({ kind: 'grant-lease', ttlMs: 10_000 });
     for (let start = 0; start < 2_500; start += 500) {
-      // Backwards, so that the order of the end is not that of the beginning.
+      // Register in reverse, so that key order differs from insertion order.
       const ids = Array.from({ length: 500 }, (_, k) => paddedId(2_499 - start - k));
       driver.applyAll(ids.map((id) => command(register(nameOf(id), { lifetime: onLease(1) }))));
     }
@@ -44,7 +44,7 @@ describe('events of a revision', () => {
     expect([...driver.state.changes('default', 'web', 2_501, 2_502)]).toHaveLength(1_000);
   });
 
-  it('are exactly 1,000 for a lease that holds as many, and it is gone at once', () => {
+  it('are exactly 1,000 for a lease with that many instances, which ends at once', () => {
     const driver = new Driver();
     driver.apply({ kind: 'grant-lease', ttlMs: 10_000 });
     const ids = Array.from({ length: 1_000 }, (_, i) => paddedId(i));
@@ -59,7 +59,7 @@ describe('events of a revision', () => {
 describe('request ids', () => {
   const write = (requestId: string): Command => command({ kind: 'grant-lease', ttlMs: 1_000 }, { requestId });
 
-  it('beyond the bound are refused, never forgotten early; writes without one go on', () => {
+  it('are rejected beyond the limit, never evicted early; writes without an id continue', () => {
     const driver = new Driver({ requestIdsMax: 3, requestIdTtlMs: 100 });
     const first = driver.applyAll([write('1'), write('2'), write('3'), write('4'), write('')]).results;
     expect(first.map((result) => result.kind)).toEqual([
@@ -79,11 +79,11 @@ describe('request ids', () => {
     ]);
   });
 
-  it('are forgotten at most 1,000 and two for each command of an entry', () => {
+  it('expire at most 1,000 per entry, plus two per command', () => {
     const driver = new Driver({ requestIdTtlMs: 100 });
     driver.applyAll(Array.from({ length: 1_500 }, (_, i) => write(`old-${i}`)));
     const again = driver.applyAll([write('old-1003'), write('old-1004')], { elapsedMs: 100 }).results;
-    // 0 to 1,003 are forgotten with this entry, and the next one is still known, by its lease 1,005.
+    // This entry expires ids 0 to 1,003. The next is still known, as its lease id 1,005 shows.
     expect(again).toMatchObject([{ leaseId: 1_501 }, { leaseId: 1_005 }]);
     expect(driver.applyAll([write('old-1004'), write('old-1499')]).results).toMatchObject([
       { leaseId: 1_502 },
@@ -111,7 +111,7 @@ describe('request ids', () => {
 });
 
 describe('history', () => {
-  it('keeps the last revisions up to its bound, whole ones', () => {
+  it('keeps whole recent revisions up to its limit', () => {
     const driver = new Driver({ historyRevisionsMax: 3 });
     for (const id of ['a', 'b', 'c']) driver.apply(register(nameOf(id)));
     expect(driver.state.historyFloor).toBe(0);
@@ -126,7 +126,7 @@ describe('history', () => {
     expect(() => driver.state.changes('default', 'web', 3, 2)).toThrow(InvariantError);
   });
 
-  it('has forgotten the whole of a revision of which records are left, also after a start', () => {
+  it('treats a partially deleted revision as trimmed, even after a restart', () => {
     const driver = new Driver({ historyRevisionsMax: 1 });
     const items = Array.from({ length: 100 }, (_, i) => {
       return { name: nameOf(`i${i}`), spec: specBytes('s'), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
@@ -140,8 +140,8 @@ describe('history', () => {
     expect(() => state.changes('default', 'web', 0, 2)).toThrow(InvariantError);
   });
 
-  it('keeps to its bytes, and may remember nothing', () => {
-    // Format, revision, kind, the three names, no view before, and the length of the view stand before it.
+  it('respects its byte limit, even if that leaves it empty', () => {
+    // Format, revision, kind, the three names, no view before, and the length of the view precede it.
     const head = 1 + 1 + 1 + 8 + 4 + 2 + 1 + 1;
     const probe = new Driver();
     probe.apply(register(nameOf('a')));
@@ -158,7 +158,7 @@ describe('history', () => {
     expect(events[0]).toMatchObject({ view: none.state.view('default', 'web', 'a') });
   });
 
-  it('makes a service known until its last change is forgotten', () => {
+  it('keeps a service known until its last change is trimmed', () => {
     const driver = new Driver({ historyRevisionsMax: 2 });
     expect(driver.state.isKnown('default', 'web')).toBe(false);
     driver.apply(register(nameOf('a')));
@@ -193,7 +193,7 @@ describe('history', () => {
     expect([...state.changes('default', '', 4, 7)]).toEqual([...driver.state.changes('default', '', 4, 7)]);
   });
 
-  it('of a store without one begins at the revision that was loaded', () => {
+  it('begins at the loaded revision if the store has no history', () => {
     const driver = new Driver({ historyBytesMax: 1 });
     driver.apply(register(nameOf('a')));
     driver.apply(register(nameOf('b')));
@@ -206,7 +206,7 @@ describe('history', () => {
     expect(state.historyFloor).toBe(driver.state.historyFloor);
   });
 
-  it('forgets a few records with each command, though a revision goes as a whole', () => {
+  it('deletes a few records per command, but hides the whole revision at once', () => {
     const driver = new Driver({ historyRevisionsMax: 1 });
     const items = Array.from({ length: 30 }, (_, i) => ({
       name: nameOf(paddedId(i)),
@@ -230,7 +230,7 @@ describe('history', () => {
     expect(remembered()).toBe(1);
   });
 
-  it('costs a store nothing for what is forgotten before it was flushed, and a removal afterwards', () => {
+  it('writes nothing for records trimmed before a flush, and a deletion afterwards', () => {
     const driver = new Driver({ historyRevisionsMax: 2 });
     for (let i = 0; i < 5; i += 1) driver.apply(register(nameOf('a')));
     const historyKeys = (): (readonly [string, boolean])[] => {
@@ -258,7 +258,7 @@ describe('pages', () => {
     return driver;
   };
 
-  it('of views stop at their count and bytes, and give at least one', () => {
+  it('of views respect count and byte limits, but hold at least one', () => {
     const { state } = filled();
     const all = ['a', 'b', 'c', 'd'].map((id) => must(state.view('default', 'web', id), id));
     const bytes = must(all[0], 'view').length;
@@ -275,7 +275,7 @@ describe('pages', () => {
     expect(state.views('default', 'none', '', 10, 10)).toEqual({ views: [], lastId: '', more: false });
   });
 
-  it('of services follow prefix and name', () => {
+  it('of services respect the prefix and cursor', () => {
     const { state } = filled();
     const page = (prefix: string, after: string, countMax: number) => {
       const { services, more } = state.services('default', prefix, after, countMax);
@@ -295,9 +295,9 @@ describe('pages', () => {
   });
 });
 
-// Members with different bounds make different states of one log, and the minority fences itself in a rolling upgrade.
-// Give the new number a feature level (src/base/feature-levels.ts), and go by the former one below that level.
-it('a changed bound of apply or of commands needs a feature level', () => {
+// Members with different limits derive different states from one log, and the minority fences itself in a rolling
+// upgrade. Give the new value a feature level (src/base/feature-levels.ts), and use the old one below that level.
+it('changing a state machine or command limit needs a feature level', () => {
   expect({ ...commandBounds, ...stateMachineBounds }).toEqual({
     actorBytesMax: 256,
     originBytesMax: 256,

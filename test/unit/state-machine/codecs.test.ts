@@ -65,7 +65,7 @@ function canonicalOrHalt<T>(
 }
 
 describe('command codec', () => {
-  it('gives back what was encoded', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(fc.array(commands, { maxLength: 5 }), numbers, numbers, (list, wallMs, elapsedMs) => {
         const bytes = encodeBatch({ wallMs, elapsedMs, commands: list.map(encodeCommand) });
@@ -77,7 +77,7 @@ describe('command codec', () => {
     );
   });
 
-  it('has one identity for all repeats of a request, another for any other request', () => {
+  it('gives retries the same identity, and other requests a different one', () => {
     const identity = (encoded: Command): string => {
       const batch = decodeBatch(encodeBatch({ wallMs: 1, elapsedMs: 1, commands: [encodeCommand(encoded)] }));
       return Buffer.from(batch.commands[0]?.identity ?? new Uint8Array()).toString('hex');
@@ -100,7 +100,7 @@ describe('command codec', () => {
     expect(identity(command({ kind: 'grant-lease', ttlMs: 10_001 }))).not.toBe(identity(grant()));
   });
 
-  it('halts on every truncation, on bytes left over, and takes no second encoding of anything', () => {
+  it('halts on truncation, trailing bytes and non-canonical encodings', () => {
     fc.assert(
       fc.property(fc.array(commands, { minLength: 1, maxLength: 3 }), (list) => {
         const bytes = encodeBatch({ wallMs: 1, elapsedMs: 2, commands: list.map(encodeCommand) });
@@ -139,7 +139,7 @@ describe('command codec', () => {
     expect(() => decodeBatch(Uint8Array.from(batch).fill(9, 0, 1))).toThrow('format 9');
   });
 
-  it('keeps its bounds at the edge, before write and after read', () => {
+  it('enforces its exact limits when encoding and decoding', () => {
     const fits: Command[] = [
       grant({ reason: 'r'.repeat(256), actor: 'é'.repeat(128), origin: 'o'.repeat(256), requestId: 'x'.repeat(64) }),
       command({ kind: 'grant-lease', ttlMs: commandBounds.ttlMsMax }),
@@ -201,13 +201,13 @@ describe('result codec', () => {
     };
     const full = encodeResult(written(1_000, 5));
     expect(decodeResult(full)).toEqual(written(1_000, 5));
-    // A session keeps its last result: two bytes an operation.
+    // A session keeps its last result: two bytes per operation.
     expect(full.length).toBeLessThan(2_010);
     expect(() => decodeResult(encodeResult(written(1_001, 5)))).toThrow(InvariantError);
     expect(() => encodeResult(written(1, 4))).toThrow(InvariantError);
   });
 
-  it('gives back what was encoded, halts on truncations, and takes no second encoding', () => {
+  it('round-trips, and halts on truncation and non-canonical encodings', () => {
     fc.assert(
       fc.property(results, (result) => {
         const bytes = encodeResult(result);

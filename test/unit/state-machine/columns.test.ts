@@ -12,7 +12,7 @@ import { SortedBlocks } from '../../../src/core/state-machine/collections/sorted
 const to = (sought: number) => (item: number) => item - sought;
 
 describe('SortedBlocks', () => {
-  it('is a sorted set in the order of its owner', () => {
+  it('is a sorted set with a caller-defined order', () => {
     const operations = fc.array(fc.tuple(fc.boolean(), fc.nat(60)), { maxLength: 200 });
     fc.assert(
       fc.property(operations, fc.nat(60), (list, start) => {
@@ -62,7 +62,7 @@ describe('SortedBlocks', () => {
 });
 
 describe('Column', () => {
-  it('holds numbers by place, 0 where none was set, across segments', () => {
+  it('stores numbers by index across segments, with a default of 0', () => {
     const column = new Column((length) => new Float64Array(length));
     const places = [0, 7, 8, 4_095, 4_096, 20_000, 8_191, 3];
     for (const place of places) column.set(place, place + 0.5);
@@ -73,7 +73,7 @@ describe('Column', () => {
 });
 
 describe('LeaseIndex', () => {
-  it('finds what was added in order and not deleted, and lists it from any id on', () => {
+  it('finds the leases that remain, and lists them from any id', () => {
     const index = new LeaseIndex();
     const plain = new Map<number, number>();
     for (let i = 0; i < 3_000; i += 1) {
@@ -132,10 +132,10 @@ describe('LeaseMembers', () => {
 });
 
 describe('SlotCache', () => {
-  it('gives what it was told last of a hash, and nothing that is not meant', () => {
+  it('returns the newest slots of a hash, and never a wrong one', () => {
     const cache = new SlotCache((slot) => slot % 3);
     for (let slot = 0; slot < 1_000; slot += 1) cache.remember(slot % 3, slot, slot + 1);
-    // All hashes are the same three: what was told last is still found, the rest is sought elsewhere.
+    // There are only three hashes, so the newest slots are found and the rest miss.
     expect(cache.find(0, (slot) => slot === 999)).toBe(999);
     expect(cache.find(1, (slot) => slot === 997)).toBe(997);
     expect(cache.find(1, (slot) => slot === 1)).toBe(-1);
@@ -152,7 +152,7 @@ describe('SlotCache', () => {
 });
 
 describe('SequenceList', () => {
-  it('is a queue that is searched by bisection', () => {
+  it('is a queue with binary search', () => {
     const list = new SequenceList();
     for (let i = 0; i < 1_000; i += 1) list.push(i * 2);
     expect(() => list.push(5)).toThrow(InvariantError);

@@ -53,8 +53,8 @@ const callable = (driver: Driver): string =>
     .views.map((view) => (isCallable(view) ? '+' : '-'))
     .join('');
 
-describe('verdicts of checks', () => {
-  it('are events for watchers, and keep the instance as it is otherwise', () => {
+describe('check results', () => {
+  it('notify watchers and change only the condition', () => {
     const driver = started('a', 'b');
     const before = metaOf(viewOf(driver, 'a'));
     const { events, result } = driver.apply(judge(1, ['a', 1, 2], ['b', 2, 0]), {}, { wallMs: 5_000 });
@@ -78,7 +78,7 @@ describe('verdicts of checks', () => {
     expect(driver.apply(judge(1, ['b', 2, 3])).result).toMatchObject({ changed: 0 });
   });
 
-  it('outlast another spec, but not another incarnation', () => {
+  it('survive a spec update, but not a new incarnation', () => {
     const driver = started('a');
     driver.apply(judge(1, ['a', 1, 2]));
     driver.apply({ kind: 'update', name: nameOf('a'), spec: specOf('a', '2.0'), incarnation: 1 });
@@ -88,7 +88,7 @@ describe('verdicts of checks', () => {
     expect(conditionOf(viewOf(driver, 'a'))).toBeUndefined();
   });
 
-  it('do not refuse an update by a client that saw the present spec', () => {
+  it('do not block an update by a client that saw the current spec', () => {
     const driver = started('a');
     driver.apply(judge(1, ['a', 1, 2]));
     const update = { kind: 'update-at', name: nameOf('a'), incarnation: 1 } as const;
@@ -110,7 +110,7 @@ describe('drains', () => {
     expect(driver.apply({ ...mark, afterId: 'c' }).result).toMatchObject({ changed: 3, lastId: 'f' });
     expect(driver.apply({ ...mark, afterId: 'f' }).result).toMatchObject({ changed: 1, lastId: '' });
     expect(callable(driver)).toBe('--------');
-    // It looks at no more than its bound, even if nothing is to be changed.
+    // The scan stops at its limit, even if nothing needs to change.
     expect(driver.apply(mark).result).toMatchObject({ changed: 0, lastId: 'e' });
   });
 
@@ -118,7 +118,7 @@ describe('drains', () => {
     ['id', 'b', '+-++'],
     ['version', '2.0 β', '++-+'],
     ['zone', 'z/1', '+++-'],
-  ] as const)('of one %s cover only that, and follow a changed spec', (kind, value, expected) => {
+  ] as const)('by %s cover only matching instances, and follow spec changes', (kind, value, expected) => {
     const driver = started('a', 'b');
     driver.apply(register(nameOf('c'), { spec: specOf('c', '2.0 β') }));
     driver.apply(register(nameOf('d'), { spec: specOf('d', '1.0', 'z/1') }));
@@ -136,7 +136,7 @@ describe('drains', () => {
     expect(callable(driver)).toBe('++++');
   });
 
-  it('say who has ordered them, and end by replicated time unless they were renewed', () => {
+  it('record their author, and expire by replicated time unless renewed', () => {
     const driver = started('a');
     driver.apply(drain(all, 1_000), {}, { wallMs: 10_000, elapsedMs: 50 });
     const table = driver.state.table(drainTableName);
@@ -156,7 +156,7 @@ describe('drains', () => {
     expect([...allDrains(table)]).toEqual([]);
   });
 
-  it('are there again after a start, with the same hash', () => {
+  it('survive a restart with the same hash', () => {
     const driver = started('a', 'b');
     driver.apply(drain({ kind: 'id', value: 'a' }));
     markAll(driver);
@@ -167,7 +167,7 @@ describe('drains', () => {
     expect(conditionOf(view)).toMatchObject({ failure: 4, drain: { selector: { kind: 'id', value: 'a' } } });
   });
 
-  it('leave an instance alone that says itself that it is not up', () => {
+  it('leave an instance alone that reports that it is not up', () => {
     const driver = started('a');
     driver.apply(register(nameOf('down'), { spec: specOf('down', '1.0', 'a', 4) }));
     expect(callable(driver)).toBe('+-');

@@ -96,7 +96,7 @@ function textOf(operation: ConfigOperation, versions: readonly Version[]): strin
   return values.findLast(({ version }) => version < present)?.text;
 }
 
-// Some begin like another one with the mark between a key and its version.
+// Some names extend another with the separator that is used between a key and its version.
 const names = ['a', 'a~', 'a~1', `a~${'0'.repeat(15)}1`, 'a/b', 'b', '~'];
 const within = fc.constantFrom('default', 'other');
 const key = fc.constantFrom(...names);
@@ -133,7 +133,7 @@ function expectAll(state: RegistryState, model: Model): void {
 }
 
 describe('keys', () => {
-  it('have the versions of a model that keeps them all, also after a restart', () => {
+  it('match the versions of a reference model, also after a restart', () => {
     fc.assert(
       fc.property(changes, (steps) => {
         const driver = new Driver();
@@ -149,7 +149,7 @@ describe('keys', () => {
     );
   });
 
-  it('tell their changes to those who follow them', () => {
+  it('report their changes to watchers', () => {
     const driver = new Driver();
     driver.raiseLevel(7);
     change(driver, { then: [put('a', '1'), put('b', '1')] });
@@ -165,7 +165,7 @@ describe('keys', () => {
   });
 });
 
-it('a repeated change that comes from elsewhere is known', () => {
+it('a retry from another origin is recognized', () => {
   const driver = new Driver();
   driver.raiseLevel(7);
   const command = encodeConfigCommand({ namespace, compare: [], then: [put('a', '1')], otherwise: [] });
@@ -179,7 +179,7 @@ describe('deleted keys', () => {
   const versionsOf = (driver: Driver, name: string): number =>
     configVersionsIn(driver.state.table('config'), namespace, name).length;
 
-  it('are forgotten, the first one first, and come back with a version that they never had', () => {
+  it('are purged oldest first, and never reuse a version when recreated', () => {
     const driver = new Driver();
     driver.raiseLevel(7);
     for (const text of ['1', '2', '3']) change(driver, { then: [put('first', text)] });
@@ -197,7 +197,7 @@ describe('deleted keys', () => {
     expect(change(driver, { then: [put('first', '1')] }).outcomes).toEqual([{ version: 5, isChanged: true }]);
   });
 
-  it('take no more than their bytes, so that room is made in a full state', () => {
+  it('stay within their byte limit, so that deleting frees space in a full state', () => {
     const driver = new Driver();
     driver.raiseLevel(7);
     const count = Math.ceil(stateMachineBounds.deletedKeyBytesMax / 500_000) + 1;
@@ -211,7 +211,7 @@ describe('deleted keys', () => {
     expect(must(driver.entries.at(-1), 'an entry').data.length).toBeLessThan(1_000);
   });
 
-  it('make room for a large one, however many are forgotten for it', () => {
+  it('are purged in any number to make room for a large one', () => {
     const driver = new Driver({ eventsPerRevisionMax: 10, deletedKeyBytesMax: 10_000 });
     driver.raiseLevel(7);
     const small = Array.from({ length: 40 }, (_, i) => `small${i}`);
@@ -226,7 +226,7 @@ describe('deleted keys', () => {
   });
 });
 
-it('a change that one revision cannot hold is refused, and changes nothing', () => {
+it('a change too large for one revision is rejected and changes nothing', () => {
   const driver = new Driver({ eventsPerRevisionMax: 3 });
   driver.raiseLevel(7);
   change(driver, { then: [put('a', '1'), put('b', '1')] });

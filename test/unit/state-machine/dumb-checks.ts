@@ -2,7 +2,7 @@ import type { BatchItem, CommandResult, Lifetime, Verdict } from '../../../src/c
 import { type DumbInstance, viewOf } from './dumb-encodings.ts';
 import type { DumbRegistry } from './dumb-registry.ts';
 
-/** Why the conditions of a registration refuse it. */
+/** Returns the rejection if a registration's preconditions fail. */
 export function refusedBy(
   dumb: DumbRegistry,
   { name, ifAbsent, ifIncarnation }: BatchItem,
@@ -19,7 +19,7 @@ export function refusedBy(
   return dumb.refused('SUPERSEDED', field, 'instance-there', there, at);
 }
 
-/** Why its lease refuses a registration. */
+/** Returns the rejection if a registration's lease is unusable. */
 export function leaseRefused(dumb: DumbRegistry, lifetime: Lifetime): CommandResult | undefined {
   if (lifetime.kind !== 'lease') return undefined;
   const isSession = dumb.session(lifetime.leaseId) !== undefined;
@@ -36,7 +36,7 @@ export function fittingOf({ bounds, featureLevel }: DumbRegistry, members: reado
   });
 }
 
-/** The instances that verdicts change, as they are afterwards but for their revision. */
+/** The instances that the check results change, updated except for their revision. */
 export function judged(dumb: DumbRegistry, verdicts: readonly Verdict[], wallMs: number): DumbInstance[] {
   return verdicts.flatMap(({ name, incarnation, specRevision, failure }) => {
     const old = dumb.find(name);

@@ -10,7 +10,7 @@ import type {
 } from '../../../src/core/state-machine/types.ts';
 import { allProblems } from './arbitraries.ts';
 
-// The formats once more, byte by byte and with no regard for speed.
+// Reference encodings, written byte by byte with no regard for speed.
 
 export interface DumbInstance {
   name: InstanceName;
@@ -257,7 +257,7 @@ function lifetimeBytes(lifetime: Lifetime): Buffer {
   return Buffer.concat([kind, varint(lifetime.kind === 'ttl' ? lifetime.ttlMs : lifetime.leaseId)]);
 }
 
-/** Equal for repeats of one request. Of what a member has chosen only what was asked counts. */
+/** Equal for retries of one request. Ignores the fields that a member filled in. */
 export function identityText({ actor, body }: Command): string {
   const asked = body.kind === 'register-chosen' ? { ...body, name: undefined, spec: undefined } : body;
   const text = JSON.stringify(asked, (_key, value: unknown) => (value instanceof Uint8Array ? [...value] : value));

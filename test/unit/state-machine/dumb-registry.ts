@@ -32,8 +32,8 @@ import {
 
 type Body<Kind extends CommandBody['kind']> = Extract<CommandBody, { kind: Kind }>;
 /**
- * The second version that the real one is compared with: plain objects, every derived thing worked out anew each time
- * it is asked for, encodings written down byte by byte.
+ * The reference model for RegistryState: plain objects, derived values recomputed on every use, and encodings written
+ * byte by byte.
  */
 export class DumbRegistry {
   readonly bounds: StateMachineBounds;

@@ -9,7 +9,7 @@ import { configKeyIn } from '../../../src/core/state-machine/tables/config-table
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 
-it('golden files of sessions that hold keys, which feature level 8 brought', () => {
+it('golden files for Consul sessions (feature level 8)', () => {
   const session = { namespace: 'default', ttlMs: 10_000, lockDelayMs: 15_000, deletesKeys: false, about: '{}' };
   const value = specBytes('v');
   const written = { key: 'web/leader', value, flags: 3304740253564472344n };

@@ -11,7 +11,7 @@ import { registerBody } from '../../kit/doubles/registry-driver.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
 
-it('golden files of policies, which feature level 8 brought', () => {
+it('golden files for policies (feature level 8)', () => {
   const web = { namespace: 'default', service: 'web' };
   const changes: Readonly<Record<string, PolicyCommand>> = {
     tls: {

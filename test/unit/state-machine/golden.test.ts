@@ -327,7 +327,7 @@ function openedSession(driver: Driver, service = 'web'): void {
 }
 
 describe('golden files', () => {
-  it('of commands and a batch', () => {
+  it('commands and a batch', () => {
     const kept = golden('command-v1.hex', encoded(commands, encodeCommand));
     for (const [key, bytes] of kept) expect(decodeCommand(bytes)).toEqual(commands[key]);
     const two = { wallMs: 1_790_000_000_000, elapsedMs: 12, commands: [...kept.values()].slice(5, 7) };
@@ -337,14 +337,14 @@ describe('golden files', () => {
     expect(decoded.commands.map((one) => one.command)).toEqual([commands['grant-lease'], commands['revoke-lease']]);
   });
 
-  it('of the commands and results that feature level 4 brought', () => {
+  it('feature level 4: commands and results', () => {
     const keptCommands = golden('command-v4.hex', encoded(commandsOfLevel4, encodeCommand));
     for (const [key, bytes] of keptCommands) expect(decodeCommand(bytes)).toEqual(commandsOfLevel4[key]);
     const keptResults = golden('result-v4.hex', encoded(resultsOfLevel4, encodeResult));
     for (const [key, bytes] of keptResults) expect(decodeResult(bytes)).toEqual(resultsOfLevel4[key]);
   });
 
-  it('of what feature level 5 brought: rules, owners of leases, and who has made a change', () => {
+  it('feature level 5: access rules, lease owners and change authors', () => {
     const keptCommands = golden('command-v5.hex', encoded(commandsOfLevel5, encodeCommand));
     for (const [key, bytes] of keptCommands) expect(decodeCommand(bytes)).toEqual(commandsOfLevel5[key]);
     const keptResults = golden('result-v5.hex', encoded(resultsOfLevel5, encodeResult));
@@ -364,7 +364,7 @@ describe('golden files', () => {
     expect([...state.latestChanges('default', 'web', 100)][0]?.by).toMatchObject({ actor: 'cert:web' });
   });
 
-  it('of what feature level 6 brought: conditions of instances, and drains', () => {
+  it('feature level 6: instance conditions and drains', () => {
     const keptCommands = golden('command-v6.hex', encoded(commandsOfLevel6, encodeCommand));
     for (const [key, bytes] of keptCommands) expect(decodeCommand(bytes)).toEqual(commandsOfLevel6[key]);
     const keptResults = golden('result-v6.hex', encoded(resultsOfLevel6, encodeResult));
@@ -386,7 +386,7 @@ describe('golden files', () => {
     ]);
   });
 
-  it('of what feature level 7 brought: keys with their versions, and rules about them', () => {
+  it('feature level 7: versioned keys and their access rules', () => {
     const keptCommands = golden('command-v7.hex', encoded(commandsOfLevel7, encodeCommand));
     for (const [key, bytes] of keptCommands) expect(decodeCommand(bytes)).toEqual(commandsOfLevel7[key]);
     const driver = new Driver();
@@ -406,7 +406,7 @@ describe('golden files', () => {
     ]);
   });
 
-  it('of locks, which feature level 7 brought', () => {
+  it('feature level 7: locks', () => {
     const owner = { identity: 'cert:ops', origin: '127.0.0.1:50000', reason: 'host-1' };
     const lock = { namespace: 'default', name: 'jobs/~' } as const;
     const changes: Readonly<Record<string, LockCommand>> = {
@@ -427,7 +427,7 @@ describe('golden files', () => {
     expect([...waitersIn(state.table('locks'), lock)]).toMatchObject([{ ...owner, leaseId: 2 }]);
   });
 
-  it('of what feature level 8 brought: several tokens of one name', () => {
+  it('feature level 8: several tokens per name', () => {
     const commandsOfLevel8 = Object.fromEntries(
       Object.entries(tokenChangesOfLevel8).map(([key, change]) => [key, command(changeAccess(change), who)]),
     );
@@ -444,7 +444,7 @@ describe('golden files', () => {
     );
   });
 
-  it('of services with "_", which feature level 8 brought', () => {
+  it('feature level 8: service names with "_"', () => {
     const changes: Readonly<Record<string, Command>> = {
       first: command(register(nameOf('a', 'billing_api'))),
       second: command(register(nameOf('b', 'billing_api'))),
@@ -467,12 +467,12 @@ describe('golden files', () => {
     ]);
   });
 
-  it('of results', () => {
+  it('results', () => {
     const kept = golden('result-v1.hex', encoded(results, encodeResult));
     for (const [key, bytes] of kept) expect(decodeResult(bytes)).toEqual(results[key]);
   });
 
-  it('of refusals from the feature level on that keeps facts in place of texts', () => {
+  it('rejections that store facts instead of messages', () => {
     const refusals = problems.map((problem, i): [string, CommandResult] => {
       const numbers = { revision: 300, found: i * 100, item: i };
       return [problem, { kind: 'refused', reason: 'SUPERSEDED', field: 'if_incarnation', problem, ...numbers }];
@@ -481,7 +481,7 @@ describe('golden files', () => {
     expect([...kept].map(([key, bytes]) => [key, decodeResult(bytes)])).toEqual(refusals);
   });
 
-  it('of the state, which loads with the hash it was written with', () => {
+  it('the state, which loads with its original hash', () => {
     const driver = new Driver({ eventsPerRevisionMax: 3 });
     driver.apply({ kind: 'grant-lease', ttlMs: 20_000 }, { requestId: 'grant' }, { wallMs: 1_790_000_000_000 });
     driver.apply(register(name, { lifetime: { kind: 'ttl', ttlMs: 10_000 } }), who, { elapsedMs: 300 });

@@ -1,4 +1,4 @@
-// Keys that sessions hold, and changes of keys in steps.
+// Session locks on keys, and key transactions.
 import { describe, expect, it } from 'vitest';
 import { flagsMax, semaphoreFlags } from '../../../src/base/key-flags.ts';
 import {
@@ -58,7 +58,7 @@ function open(driver: Driver, { deletesKeys = false, lockDelayMs = 0 }: Opened =
   return leaseId;
 }
 
-/** As the leader does it, until nothing is left. Returns the number of commands. */
+/** Ends a session as the leader does, until all keys are released. Returns the number of commands. */
 function end(driver: Driver, leaseId: number): number {
   driver.apply({ kind: 'revoke-lease', leaseId });
   for (let count = 1; ; count += 1) {
@@ -81,8 +81,8 @@ const textOf = (driver: Driver, key: string): string => Buffer.from(keyOf(driver
 const keysOf = (driver: Driver): readonly string[] =>
   Array.from(configKeysIn(driver.state.table('config'), namespace, '', ''), ({ key }) => key);
 
-describe('steps', () => {
-  it('are made in order, each on what those before it have made, at one revision', () => {
+describe('transaction steps', () => {
+  it('run in order in one revision, each seeing the earlier ones', () => {
     const driver = started();
     steps(driver, [set('a/1', 'one'), set('b', 'two')]);
     const { revision } = driver.state.position;
@@ -110,7 +110,7 @@ describe('steps', () => {
     expect([textOf(driver, 'b'), keyOf(driver, 'a/2')?.flags]).toEqual(['again', 2n ** 64n - 1n]);
   });
 
-  it('change nothing if one condition does not hold, and name each that does not', () => {
+  it('change nothing if a condition fails, and report every failure', () => {
     const driver = started();
     const leaseId = open(driver);
     steps(driver, [set('a', '1')]);
@@ -144,7 +144,7 @@ describe('steps', () => {
     expect([driver.state.stateHash(), driver.state.position.revision]).toEqual([hash, revision]);
   });
 
-  it('take revisions from before a restore for that of the restore, as clients have seen them', () => {
+  it('treat revisions before a restore as the restore revision, as clients see them', () => {
     const driver = started();
     steps(driver, [set('a', '1')]);
     const command = { kind: 'steps', namespace, locksFromMs: 0, revisionMin: 500 } as const;
@@ -153,7 +153,7 @@ describe('steps', () => {
     expect(problemsOf(change(driver, { ...command, steps: [setAt(500)] }))).toEqual([]);
   });
 
-  it('keep what a client of Consul does not know of, and the other way round', () => {
+  it("preserve Rollcall-only fields, and native writes preserve Consul's", () => {
     const driver = started();
     const leaseId = open(driver);
     native(driver, { kind: 'put', key: 'a', value: specBytes('1'), flags: 7, isSecret: true });
@@ -164,7 +164,7 @@ describe('steps', () => {
     expect(keyOf(driver, 'a')).toMatchObject({ isSecret: false, flags: 2n ** 63n, hold: { leaseId, lockIndex: 1 } });
     native(driver, { kind: 'put', key: 'a', value: specBytes('3'), flags: 8, isSecret: false });
     expect(keyOf(driver, 'a')).toMatchObject({ flags: 8, hold: { leaseId, lockIndex: 1 } });
-    // A key that no client of Consul has given flags is as it was released.
+    // A key without Consul flags behaves as in earlier releases.
     native(driver, { kind: 'put', key: 'b', value: specBytes('1'), flags: 7, isSecret: false });
     native(driver, { kind: 'put', key: 'b', value: specBytes('1'), flags: 0, isSecret: false });
     expect(keyOf(driver, 'b')).toMatchObject({ flags: 0, hold: undefined });
@@ -172,7 +172,7 @@ describe('steps', () => {
 });
 
 describe('a key of a session', () => {
-  it('belongs to one session at a time, which may get it again without a change', () => {
+  it('has one holder at a time, and reacquiring it changes nothing', () => {
     const driver = started();
     const [a, b] = [open(driver), open(driver)];
     expect(problemsOf(steps(driver, [lock('job', a, 'a')]))).toEqual([]);
@@ -188,7 +188,7 @@ describe('a key of a session', () => {
     expect(sizeOfKeys(driver.state.table('config')).followed).toBe(0);
   });
 
-  it('is released or deleted when the session ends, and given to nobody for its lock delay', () => {
+  it('is released or deleted when the session ends, and cannot be acquired during the lock delay', () => {
     const driver = started();
     const released = open(driver, { lockDelayMs: 5_000 });
     const deleted = open(driver, { deletesKeys: true, lockDelayMs: 5_000 });
@@ -205,13 +205,13 @@ describe('a key of a session', () => {
       );
     expect(lockAll(4_999)).toEqual(['kept not-given-yet', 'gone not-given-yet']);
     expect(lockAll(1)).toEqual([]);
-    // What is over is forgotten with the next end.
+    // Expired lock delays are removed when the next session ends.
     end(driver, next);
     const table = driver.state.table('config');
     expect([table.count('delays'), table.count('delayends'), table.count('sessions')]).toEqual([0, 0, 0]);
   });
 
-  it('stays while its session lives, in the term of another leader, and before a restored cluster gives locks', () => {
+  it('is not released for a live session or in another term, nor acquired too soon after a restore', () => {
     const driver = started();
     const leaseId = open(driver);
     const early = {
@@ -233,7 +233,7 @@ describe('a key of a session', () => {
     expect(keyOf(driver, 'a')?.hold?.leaseId).toBe(0);
   });
 
-  it('keeps no former versions, and pushes no deleted setting out', () => {
+  it('has no version history, and evicts no deleted setting', () => {
     const driver = started({ deletedKeysMax: 2 });
     native(driver, { kind: 'put', key: 'setting', value: specBytes('1'), flags: 0, isSecret: false });
     native(driver, { kind: 'delete', key: 'setting' });
@@ -248,7 +248,7 @@ describe('a key of a session', () => {
       expect([versionsOf('job'), versionsOf(`lock${i}`)]).toEqual([0, 0]);
     }
     expect(versionsOf('setting')).toBe(2);
-    // One that was a setting before keeps what it was.
+    // A key that used to be a setting keeps that history.
     const leaseId = open(driver, { deletesKeys: true });
     steps(driver, [lock('was', leaseId, '2')]);
     end(driver, leaseId);
@@ -287,7 +287,7 @@ describe('large flags', () => {
   });
 });
 
-describe('at their bounds', () => {
+describe('limits', () => {
   it('a session with more keys than one revision may change is released in several commands', () => {
     const driver = started({ locksReleasedMax: 10, revisionBytesMax: 1_000 });
     const leaseId = open(driver, { deletesKeys: true, lockDelayMs: 1 });
@@ -301,7 +301,7 @@ describe('at their bounds', () => {
     expect(keysOf(driver)).toEqual([]);
   });
 
-  it('as many steps as there may be are made, and the largest values', () => {
+  it('the maximum number of steps and the largest values are accepted', () => {
     const driver = started();
     const leaseId = open(driver);
     const { rowsMax, stepsMax } = stepBounds;
@@ -327,7 +327,7 @@ describe('at their bounds', () => {
     expect(keysOf(driver)).toHaveLength(stepsMax + 2);
   });
 
-  it('a deletion that moves too many bytes weighs too much for the leader', () => {
+  it("a deletion that moves too many bytes exceeds the leader's work limit", () => {
     const driver = started();
     const value = new Uint8Array(512 * 1024);
     for (let i = 0; i < 50; i += 1) steps(driver, [{ kind: 'set', key: `v${i}`, value, flags: 0 }]);
@@ -340,11 +340,11 @@ describe('at their bounds', () => {
     expect(bytesOf('v1')).toBeLessThan(movedBytesMax);
   });
 
-  it('the lease of a session lives twice its time, up to the longest lease, or a minute', () => {
+  it("a session's lease lasts twice its TTL up to the maximum, or a minute without a TTL", () => {
     expect([10_000, 86_400_000, 0].map((ttlMs) => leaseMsOf({ ttlMs }))).toEqual([20_000, 86_400_000, 60_000]);
   });
 
-  it('a state with sessions and their keys is stored as it is', () => {
+  it('a state with sessions and their keys reloads unchanged', () => {
     const driver = started();
     const [a, b] = [open(driver, { lockDelayMs: 5 }), open(driver, { deletesKeys: true })];
     steps(driver, [lock('a', a), lock('b', b), set('c', '', 2n ** 60n)]);

@@ -25,7 +25,7 @@ function stored(): { readonly driver: Driver; readonly contents: Map<string, Uin
 describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
   const load: typeof reload = (contents, position, bounds) => reload(contents, position, bounds, way);
 
-  it('gives the state that was frozen, and goes on as if nothing had happened', () => {
+  it('restores the frozen state, which then behaves like the original', () => {
     const { driver, contents } = stored();
     const { state, stateHash } = load(contents, driver.state.position, driver.bounds);
     expect(stateHash).toBe(driver.state.stateHash());
@@ -42,7 +42,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
     });
   });
 
-  it('of an empty store is the initial state', () => {
+  it('yields the initial state for an empty store', () => {
     const fresh = new RegistryState();
     const { state, stateHash } = load(new Map(), { index: 4, term: 2, revision: 0 });
     expect(stateHash).toBe(fresh.stateHash());
@@ -51,7 +51,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
     expect(() => load(new Map(), { index: 4, term: 2, revision: 1 })).toThrow(InvariantError);
   });
 
-  it('of any record cut short, left out, foreign or twice either halts or gives another hash', () => {
+  it('halts or yields another hash if a record is truncated, missing, foreign or duplicated', () => {
     const { driver, contents } = stored();
     const { position } = driver.state;
     const differs = (changed: Map<string, Uint8Array>): void => {
@@ -59,7 +59,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
       try {
         ({ stateHash } = load(changed, position, driver.bounds));
       } catch (thrown) {
-        // One in the place of the counters may look like a feature level to come.
+        // A record that replaces the counters may look like a future feature level.
         if (!(thrown instanceof StorageError)) expect(thrown).toBeInstanceOf(InvariantError);
         return;
       }
@@ -72,7 +72,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
       for (let length = 0; length < value.length; length += 1) {
         differs(new Map(contents).set(key, value.subarray(0, length)));
       }
-      // One bit of each byte, each time another.
+      // Flip a different bit in each byte.
       for (const [at, byte] of value.entries()) {
         const flipped = Uint8Array.from(value);
         flipped[at] = byte ^ (1 << (at & 7));
@@ -83,7 +83,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
     differs(new Map(contents).set('d/default/none', must(contents.get('d/default/web'), 'record')));
   });
 
-  it('halts on an instance whose lease is not there, and on a lease that should have gone', () => {
+  it('halts on an instance without its lease, and on a lease that should have been deleted', () => {
     const { driver, contents } = stored();
     const { position } = driver.state;
     const without = (...keys: string[]) => new Map([...contents].filter(([key]) => !keys.includes(key)));
@@ -105,7 +105,7 @@ describe('loading', () => {
     }
   }
 
-  it('judges any changed key or value alike in both ways', () => {
+  it('handles any changed key or value identically on both load paths', () => {
     const { driver, contents } = stored();
     const expectAlike = (changed: Map<string, Uint8Array>): void =>
       expect(outcome(driver, changed, 'packed')).toBe(outcome(driver, changed, 'by-key'));
@@ -120,7 +120,7 @@ describe('loading', () => {
     }
   });
 
-  it('refuses a packed instance that comes twice or out of order', () => {
+  it('rejects a packed instance that comes twice or out of order', () => {
     const { driver, contents } = stored();
     for (const last of ['c/default/web/c', 'c/default/web/b0']) {
       const state = new RegistryState(driver.bounds);
@@ -134,7 +134,7 @@ describe('loading', () => {
     }
   });
 
-  it('takes records in order, on a new object, and nothing else meanwhile', () => {
+  it('requires ordered records, a new object, and no other calls meanwhile', () => {
     const { driver, contents } = stored();
     const state = new RegistryState();
     expect(() => state.addLoaded('a', new Uint8Array(0))).toThrow(InvariantError);

@@ -32,7 +32,7 @@ describe('names in loaded records', () => {
     expect(() => skipText(new WireReader(broken), broken)).toThrow(WireError);
   });
 
-  it('give each service its own name, and refuse a malformed one', () => {
+  it('give each service its own name, and reject a malformed one', () => {
     const names = new LoadedNames();
     const read = (record: Uint8Array): unknown => names.read(new WireReader(record), record);
     // The first two have the same hash.
@@ -44,7 +44,7 @@ describe('names in loaded records', () => {
 });
 
 describe('a key of the history as bytes', () => {
-  it.each([0, 9, 0xa, 0x3e7, 0xffff])('is read with the index %i as its text is', (index) => {
+  it.each([0, 9, 0xa, 0x3e7, 0xffff])('parses like its text form for index %i', (index) => {
     const revision = Number.MAX_SAFE_INTEGER;
     const key = Buffer.from(historyKey(revision, index));
     expect(historyPlaceAt(key, 0, key.length)).toEqual({ revision, index });
@@ -52,7 +52,7 @@ describe('a key of the history as bytes', () => {
 });
 
 describe('a parser of ordered keys', () => {
-  it('gives what each key gives alone', () => {
+  it('agrees with parseKey', () => {
     const parser = new KeyParser();
     for (const key of ['a', 'c/n/web/1', 'c/n/web/2', 'c/n/web0/1', 'd/n/web', 'f/0000000000009a/00f0']) {
       expect(parser.parse(key)).toEqual(parseKey(key));
@@ -60,7 +60,7 @@ describe('a parser of ordered keys', () => {
   });
 
   it.each(['c/n/web/', 'c/n/web/a/b', 'c/n/web/a b', 'b/0000000000000g', 'b/0000000000000A', 'b/20000000000000'])(
-    'refuses %s after a key of an instance',
+    'rejects %s after a key of an instance',
     (key) => {
       const parser = new KeyParser();
       parser.parse('c/n/web/1');

@@ -28,7 +28,7 @@ function viewOf(specBytes: number, meta: InstanceMeta, route?: Uint8Array): Uint
   return writer.finish();
 }
 
-/** What a check has found, or why it refuses. */
+/** The result of a check, or its error. */
 function outcome(check: () => Pick<InstanceMeta, 'leaseId' | 'modifyRevision'>): string {
   try {
     const { leaseId, modifyRevision } = check();
@@ -43,11 +43,11 @@ it.each([
   ['an empty spec', viewOf(0, small)],
   ['the largest numbers', viewOf(128, large)],
   ['a route', viewOf(3, large, Uint8Array.of(8, 50))],
-])('a view with %s is judged as `checkedMetaOf` judges it, with any byte changed, and cut anywhere', (_, view) => {
+])('validation of a view with %s agrees with `checkedMetaOf` after any byte change or truncation', (_, view) => {
   const loaded = new LoadedView();
   const differing: string[] = [];
   const compare = (changed: Uint8Array): void => {
-    // The bytes behind it could continue a view that is cut.
+    // The following bytes could complete a truncated view.
     const around = Buffer.concat([Uint8Array.of(0x0a), changed, view.subarray(changed.length), Uint8Array.of(0x38, 1)]);
     const found = outcome(() => {
       loaded.check(around, 1, 1 + changed.length);

@@ -46,7 +46,7 @@ const waiting = (name = 'job'): number[] => [...waitersIn(table(), at(name))].ma
 const end = (leaseId: number): void => void driver.apply({ kind: 'revoke-lease', leaseId });
 
 describe('a lock', () => {
-  it('passes on in the order of the calls, each time with a greater token', () => {
+  it('is granted in request order, with increasing fencing tokens', () => {
     const [a, b, c] = [grant(), grant(), grant()];
     const first = lock(a);
     expect(first.outcome).toBe('held');
@@ -62,7 +62,7 @@ describe('a lock', () => {
     expect([...table().records('held'), ...table().records('queue'), ...table().records(leaseScope(c))]).toEqual([]);
   });
 
-  it('keeps its token, and a waiter its place, if a lease asks again', () => {
+  it('keeps the fencing token and queue position when a lease repeats its request', () => {
     const [a, b, c] = [grant(), grant(), grant()];
     const { fence } = lock(a);
     lock(b);
@@ -72,7 +72,7 @@ describe('a lock', () => {
     expect(waiting()).toEqual([b, c]);
   });
 
-  it('is not given up by a call that another one of the same lease has replaced', () => {
+  it('is not released by a superseded call of the same lease', () => {
     const [a, b] = [grant(), grant()];
     lock(a, { call: 1 });
     lock(a, { call: 2 });
@@ -83,7 +83,7 @@ describe('a lock', () => {
     expect(holder()).toBe(b);
   });
 
-  it('is refused without a queue if it is taken, and for a lease that has ended or never was', () => {
+  it('is denied if held and the caller will not wait, or if the lease is ended or unknown', () => {
     const [a, b] = [grant(), grant()];
     lock(a);
     expect(lock(b, { waits: false }).outcome).toBe('taken');
@@ -108,7 +108,7 @@ describe('a lock', () => {
     expect(waiting()).toEqual([]);
   });
 
-  it('of an ended lease goes to the first that waits, before the one that asks', () => {
+  it('passes from an ended lease to the first waiter, ahead of a new caller', () => {
     const [a, b, c] = [grant(), grant(), grant()];
     lock(a);
     lock(b);
@@ -117,7 +117,7 @@ describe('a lock', () => {
     expect([holder(), waiting()]).toEqual([b, [c]]);
   });
 
-  it('is listed by the beginning of its name, and has a queue of its own', () => {
+  it('is listed by name prefix, and has its own queue', () => {
     const [a, b] = [grant(), grant()];
     const names = ['job', 'job~0000000000000001', 'jobs/1', 'other'];
     for (const name of names) lock(a, { name });
@@ -130,7 +130,7 @@ describe('a lock', () => {
   });
 });
 
-it('after random calls, one lease that lives holds each lock, tokens rise, and nothing is left of ended leases', () => {
+it('after random calls, each lock has one live holder, tokens increase, and ended leases leave nothing', () => {
   for (let seed = firstSeed; seed < firstSeed + cases(50); seed++) {
     const random = new SeededRandom(seed);
     driver = new Driver();

@@ -65,7 +65,7 @@ describe('SortedStrings', () => {
 });
 
 describe('RecordQueue', () => {
-  it('is a queue, and what it gave stays as it was', () => {
+  it('is a queue whose returned records never change', () => {
     const operations = fc.array(fc.oneof(fc.constant(-1), fc.nat(2_000), fc.constant(300_000)), { maxLength: 300 });
     fc.assert(
       fc.property(operations, fc.nat(1_000), (list, first) => {
@@ -96,7 +96,7 @@ describe('RecordQueue', () => {
     );
   });
 
-  it('takes an empty record behind one that fills a chunk, or more than one', () => {
+  it('accepts an empty record after one that fills or exceeds a chunk', () => {
     for (const length of [256 * 1_024, 300_000]) {
       const queue = new RecordQueue(0);
       queue.push(filledWith(length, 1));
@@ -109,7 +109,7 @@ describe('RecordQueue', () => {
     }
   });
 
-  it('grows its ring wherever its front stands', () => {
+  it('grows its ring buffer at any head position', () => {
     for (const shifted of [0, 1, 30, 63, 64, 100]) {
       const queue = new RecordQueue(7);
       for (let i = 0; i < 500; i += 1) {
@@ -121,7 +121,7 @@ describe('RecordQueue', () => {
     }
   });
 
-  it('refuses what is not there', () => {
+  it('throws for a missing record', () => {
     const queue = new RecordQueue(5);
     expect(() => queue.shift()).toThrow(InvariantError);
     expect(() => queue.get(5)).toThrow(InvariantError);
@@ -133,7 +133,7 @@ describe('RecordQueue', () => {
 });
 
 describe('ServiceArena', () => {
-  it('is a map of ids to views whose memory is bounded by what lives, and views stay as they were', () => {
+  it('is a map of ids to immutable views, with memory proportional to live data', () => {
     const operation = fc.tuple(fc.constantFrom('put', 'put', 'put', 'delete'), fc.nat(30), fc.nat(600));
     fc.assert(
       fc.property(fc.array(operation, { minLength: 100, maxLength: 800 }), (list) => {
@@ -154,7 +154,7 @@ describe('ServiceArena', () => {
         expect([...arena.slots('')].map((slot) => arena.idAt(slot))).toEqual([...plain.keys()].toSorted());
         for (const [id, view] of plain) expect(Buffer.compare(must(arena.get(id), id), view)).toBe(0);
         for (const { view, copy } of handedOut) expect(Buffer.compare(view, copy)).toBe(0);
-        // Each with its head of eight bytes, its id and the length of that.
+        // Each record has an eight-byte header, the id's length and the id.
         expect(arena.liveBytes).toBe([...plain].reduce((sum, [id, view]) => sum + view.length + id.length + 9, 0));
         // At most half of each full chunk is garbage; a chunk may end early by the record that did not fit.
         expect(arena.chunkBytes).toBeLessThan(4 * arena.liveBytes + 4_096);
@@ -163,7 +163,7 @@ describe('ServiceArena', () => {
     );
   });
 
-  it('gives memory back after a storm of updates, and when it is emptied', () => {
+  it('frees memory after many updates, and when emptied', () => {
     const arena = new ServiceArena('default', 'web', 0);
     for (let round = 0; round < 50; round += 1) {
       for (let i = 0; i < 2_000; i += 1) arena.put(`i${i}`, filledWith(300 + ((round * i) % 50), round));
@@ -175,7 +175,7 @@ describe('ServiceArena', () => {
     expect(() => arena.delete('i1')).toThrow(InvariantError);
   });
 
-  it('does not grow by updates of a few instances', () => {
+  it('does not grow when a few instances are updated repeatedly', () => {
     for (const ids of [['a'], ['a', 'b', 'c']]) {
       const arena = new ServiceArena('default', 'web', 0);
       for (let round = 0; round < 2_000; round += 1) {
@@ -185,7 +185,7 @@ describe('ServiceArena', () => {
     }
   });
 
-  it('takes a view larger than any chunk', () => {
+  it('accepts a view larger than any chunk', () => {
     const arena = new ServiceArena('default', 'web', 0);
     const large = filledWith(1_100_000, 7);
     arena.put('large', large);
@@ -204,7 +204,7 @@ describe('StateHash', () => {
     maxLength: 20,
   });
 
-  it('is the sum of SHA-256 heads mod 2^128, in whatever order records come and go', () => {
+  it('is the sum of SHA-256 prefixes mod 2^128, in any order of additions and removals', () => {
     fc.assert(
       fc.property(records, records, (kept, gone) => {
         const hash = new StateHash();
@@ -224,7 +224,7 @@ describe('StateHash', () => {
     );
   });
 
-  it('does not take key and value for each other', () => {
+  it('depends on the boundary between key and value', () => {
     expect(new StateHash().hexWith('ab', filledWith(1, 99))).not.toBe(
       new StateHash().hexWith('abc', new Uint8Array(0)),
     );
@@ -258,7 +258,7 @@ describe('DirtySet', () => {
 });
 
 describe('keys', () => {
-  it('are read as they are written, and sort as what they name', () => {
+  it('round-trip and preserve sort order', () => {
     fc.assert(
       fc.property(names, fc.maxSafeNat(), fc.maxSafeNat(), (name, a, b) => {
         const { namespace, service, id } = name;
@@ -278,7 +278,7 @@ describe('keys', () => {
     expect(parseKey(metaKey)).toEqual({ kind: 'meta' });
   });
 
-  it('of any other form halt the member', () => {
+  it('halt the member if malformed', () => {
     const bad = [
       '',
       'ab',
@@ -333,7 +333,7 @@ describe('view codec', () => {
     }
   });
 
-  it('takes from a store only what it writes itself', () => {
+  it('accepts only canonical views from a store', () => {
     const view = viewWith(filledWith(5, 10));
     for (let length = 0; length < view.length; length += 1) {
       expect(() => checkedMetaOf(view.subarray(0, length))).toThrow(InvariantError);
@@ -349,7 +349,7 @@ describe('view codec', () => {
     for (const other of others) expect(() => checkedMetaOf(other)).toThrow(InvariantError);
   });
 
-  it('takes a view with any byte changed, added or taken away exactly where that is what it would write', () => {
+  it('accepts a mutated view only if it is canonical', () => {
     const original = viewWith(Uint8Array.of(8, 1));
     const bytes = fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 3 });
     fc.assert(
@@ -378,7 +378,7 @@ function isTaken(view: Uint8Array): boolean {
   }
 }
 
-/** Whether writing it anew gives the same bytes. */
+/** Whether re-encoding gives the same bytes. */
 function isWritten(view: Uint8Array): boolean {
   const writer = new WireWriter();
   try {

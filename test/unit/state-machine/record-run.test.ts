@@ -39,7 +39,7 @@ function filled(instances: number): Driver {
 }
 
 describe('a run', () => {
-  it('has the bytes of its golden file', () => {
+  it('matches its golden file', () => {
     const records = joined(filled(2).flush());
     expect(golden('flat-runs-v2.hex', new Map([['records', records]])).get('records')).toHaveLength(records.length);
   });
@@ -50,13 +50,13 @@ describe('a run', () => {
     expect(runsOf([])).toEqual([]);
   });
 
-  it('is refused if it is cut short, or goes on after its size', () => {
+  it('is rejected if truncated or too long', () => {
     const run = Buffer.concat(runsOf([3]));
     for (let end = 1; end < run.length; end += 1) expect(() => lengthsIn(run.subarray(0, end))).toThrow(InvariantError);
     expect(() => lengthsIn(Buffer.concat(runsOf([runBytesMin, 1])))).toThrow(InvariantError);
   });
 
-  it('is refused by a load that must compute the hash', () => {
+  it('is rejected by a load that must compute the hash', () => {
     const driver = filled(2);
     const state = new RegistryState();
     state.beginLoad(driver.state.position);
@@ -81,7 +81,7 @@ describe('a state from runs', () => {
   });
 
   it.each([0, 1, 2, 512, 513, 2_100])(
-    'with %i instances in a service is the former one, and goes on alike',
+    'with %i instances in a service equals the original and behaves like it',
     (count) => {
       const driver = filled(count);
       const state = reloadFlat(driver.state, driver.flush(), driver.bounds);
@@ -111,7 +111,7 @@ describe('joining stored records', () => {
     ['a malformed id', 'c/default/ao/1 2', 'c/default/ao/1'],
     ['a gap within a revision', historyKey(4, 2), historyKey(4, 0)],
     ['a change of another revision', historyKey(5, 0), historyKey(4, 0)],
-  ])('refuses %s', (_, key, from) => {
+  ])('rejects %s', (_, key, from) => {
     const contents = new Map(filled(2).flush());
     contents.set(key, must(contents.get(from), from));
     expect(() => joined(contents)).toThrow(InvariantError);

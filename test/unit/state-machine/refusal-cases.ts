@@ -60,7 +60,7 @@ function refusalOf(
   return { refused: 'body' in refused ? refused : command(refused), reason, field, facts, text };
 }
 
-/** Each problem there is. */
+/** Covers every problem. */
 export const refusalCases: readonly Case[] = [
   refusalOf(
     register(nameOf('new'), { ifIncarnation: 5 }),

@@ -1,5 +1,5 @@
-// What is kept of a refused command, at each feature level. The sentences are part of the state of released versions: a
-// failure here means that this build would be fenced beside them.
+// How a rejected command is stored at each feature level. The messages are part of the state of released versions: a
+// failure here means that this build would be fenced in a mixed cluster.
 import { describe, expect, it } from 'vitest';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { problems } from './arbitraries.ts';
@@ -8,12 +8,12 @@ import { driverAt, refusalCases } from './refusal-cases.ts';
 
 const factsLevel = featureLevels['refusal-facts'];
 
-describe('a refused command', () => {
-  it('is tried with every problem', () => {
+describe('a rejected command', () => {
+  it('has a test case for every problem', () => {
     expect(new Set(refusalCases.map(({ facts }) => facts.problem))).toEqual(new Set(problems));
   });
 
-  it.each(refusalCases)('is kept with its text below level 3, and with facts from then on: $text', (each) => {
+  it.each(refusalCases)('is stored as text below level 3, and as facts from then on: $text', (each) => {
     const { refused, reason, field, facts, text } = each;
     for (const level of [1, factsLevel - 1, factsLevel]) {
       const { results } = driverAt(level).applyAll([refused]);
@@ -22,7 +22,7 @@ describe('a refused command', () => {
     }
   });
 
-  it('is answered as it was kept when it comes again, also where the level has risen', () => {
+  it('returns the stored result on retry, even after the level has risen', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a')));
     const again = (): unknown => driver.apply(register(nameOf('a'), { ifAbsent: true }), { requestId: 'r' }).result;

@@ -30,7 +30,7 @@ function metaIn(state: RegistryState, id: string): ReturnType<typeof metaOf> {
   return metaOf(must(state.view('default', 'web', id), id));
 }
 
-/** Refused as said, with no change to anything but the position. */
+/** Expects this rejection, and no change except to the position. */
 function expectRefused(
   driver: Driver,
   body: CommandBody,
@@ -48,7 +48,7 @@ function expectRefused(
 }
 
 describe('register', () => {
-  it('over nothing: a new incarnation, with the view of the proto file', () => {
+  it('creates a new incarnation whose view matches the proto file', () => {
     const driver = new Driver();
     const { result, events, leases } = driver.apply(
       register(nameOf('a'), { lifetime: ttl(5_000) }),
@@ -80,7 +80,7 @@ describe('register', () => {
     expect(driver.state.incarnationOf('default', 'web', 'a')).toBe(1);
   });
 
-  it('takes over whatever is there, keeps its creation, and ends its implicit lease', () => {
+  it('replaces an existing instance, keeps its creation data, and ends its implicit lease', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a'), { lifetime: ttl(5_000) }), {}, { wallMs: 1 });
     const { result, events, leases } = driver.apply(register(nameOf('a'), { lifetime: ttl(6_000) }), {}, { wallMs: 2 });
@@ -136,7 +136,7 @@ describe('register', () => {
     expect(driver.state.lease(1)).toBeUndefined();
   });
 
-  it('is refused by its conditions and by a lease that is not live', () => {
+  it('is rejected if a precondition fails or the lease is not live', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a')));
     driver.apply({ kind: 'grant-lease', ttlMs: 9_000 });
@@ -203,7 +203,7 @@ describe('update', () => {
 });
 
 describe('deregister', () => {
-  it('removes with reason, and says where nothing was there', () => {
+  it('removes with a reason, and reports an absent instance', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a'), { lifetime: ttl(5_000) }));
     const before = must(driver.state.view('default', 'web', 'a'), 'view');
@@ -227,7 +227,7 @@ describe('deregister', () => {
     expect(again.events).toEqual([]);
   });
 
-  it('of another incarnation is refused, of any with 0 is not', () => {
+  it('rejects a different incarnation, while 0 matches any', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a')));
     driver.apply(register(nameOf('a')));
@@ -238,7 +238,7 @@ describe('deregister', () => {
 });
 
 describe('leases', () => {
-  it('raise no revision while they are empty', () => {
+  it('create no revision while they are empty', () => {
     const driver = new Driver();
     const granted = driver.apply({ kind: 'grant-lease', ttlMs: 9_000 });
     expect(granted.result).toEqual({ kind: 'lease-granted', revision: 0, leaseId: 1, ttlMs: 9_000 });
@@ -252,7 +252,7 @@ describe('leases', () => {
     expect(driver.state.position.revision).toBe(0);
   });
 
-  it('take their instances with them in byte order of keys, in one revision', () => {
+  it('remove their instances in key order, in one revision', () => {
     const driver = new Driver();
     driver.apply({ kind: 'grant-lease', ttlMs: 9_000 });
     const names = [nameOf('b'), nameOf('B'), nameOf('a', 'web-1'), nameOf('~'), nameOf('a', 'a', 'zone')];
@@ -274,7 +274,7 @@ describe('leases', () => {
     expect(driver.state.counts()).toEqual({ services: 1, instances: 1, leases: 0, sessions: 0 });
   });
 
-  it('do not expire by another epoch or term, or twice', () => {
+  it('ignore a repeated expiry, or one from another epoch or term', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a'), { lifetime: ttl(5_000) }), {}, { term: 3 });
     driver.apply(register(nameOf('b'), { lifetime: onLease(1) }));
@@ -286,7 +286,7 @@ describe('leases', () => {
     expectRefused(driver, expire(1, 2, 4), 'UNKNOWN_LEASE', 'lease_id');
   });
 
-  it('end over several revisions, marked first', () => {
+  it('are marked as ended first, then reaped over several revisions', () => {
     const driver = new Driver({ eventsPerRevisionMax: 2 });
     driver.apply({ kind: 'grant-lease', ttlMs: 9_000 });
     for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) {
@@ -301,7 +301,7 @@ describe('leases', () => {
     expectRefused(driver, expire(1, 7, 1), 'UNKNOWN_LEASE', 'lease_id');
     expectRefused(driver, register(nameOf('g'), { lifetime: onLease(1) }), 'UNKNOWN_LEASE', 'lease_id');
     expect(driver.apply({ kind: 'revoke-lease', leaseId: 1 }).result).toMatchObject({ existed: false, remaining: 4 });
-    // What a new owner takes over meanwhile is no longer the lease's.
+    // An instance that is re-registered meanwhile leaves the lease.
     expect(driver.apply(register(nameOf('c'))).leases).toEqual([]);
     const reaped = driver.apply({ kind: 'reap-lease', leaseId: 1 }, { actor: 'system' });
     expect(reaped.result).toMatchObject({ revision: 9, existed: true, instances: 2, remaining: 1 });
@@ -324,7 +324,7 @@ describe('leases', () => {
 });
 
 describe('request ids', () => {
-  it('answer a repeat with the first result, from any member, whatever happened since', () => {
+  it('return the first result for a retry through any member, whatever happened since', () => {
     const driver = new Driver();
     const first = driver.apply(register(nameOf('a')), { requestId: 'r', origin: 'a:1' });
     driver.apply(register(nameOf('a')));
@@ -340,7 +340,7 @@ describe('request ids', () => {
     expect(repeatInOneEntry.events).toHaveLength(1);
   });
 
-  it('remember a refusal too', () => {
+  it('remember a rejection too', () => {
     const driver = new Driver();
     const first = driver.apply(deregister('a', 5), { requestId: 'd' });
     driver.apply(register(nameOf('a')));
@@ -352,7 +352,7 @@ describe('request ids', () => {
     expect(repeat.result).toMatchObject({ kind: 'refused', reason: 'ALREADY_REGISTERED' });
   });
 
-  it('are refused for another request, or for another caller', () => {
+  it('are rejected for another request, or for another caller', () => {
     const driver = new Driver();
     const first = driver.apply(register(nameOf('a')), { requestId: 'r' });
     const reused: CommandResult[] = [
@@ -366,7 +366,7 @@ describe('request ids', () => {
 });
 
 describe('apply', () => {
-  it('takes entries in order only, of terms that never fall', () => {
+  it('requires consecutive entries with non-decreasing terms', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a')), {}, { term: 2 });
     const data = new Uint8Array(0);
@@ -382,7 +382,7 @@ describe('apply', () => {
     expect(driver.state.position).toEqual({ index: 2, term: 2, revision: 1, replicatedTimeMs: 0 });
   });
 
-  it('sums the milliseconds, and shows the wall time as it is', () => {
+  it('accumulates elapsed time, and records wall time unchanged', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a')), {}, { wallMs: 5_000, elapsedMs: 7 });
     driver.apply(register(nameOf('b')), {}, { wallMs: 4_000, elapsedMs: 8 });
@@ -391,7 +391,7 @@ describe('apply', () => {
     expect(() => driver.applyAll([], { elapsedMs: Number.MAX_SAFE_INTEGER })).toThrow('replicated time beyond 2^53');
   });
 
-  it('halts on malformed bytes with the state unchanged, also when good commands stand before them', () => {
+  it('halts on malformed bytes without changing the state, even after valid commands', () => {
     const driver = new Driver();
     driver.apply(register(nameOf('a'), { lifetime: persistent }));
     const good = encodeCommand(command(register(nameOf('b')), { requestId: 'r' }));

@@ -23,7 +23,7 @@ import { golden } from '../../kit/project/golden.ts';
 import { Driver, nameOf, register, reload, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 
 const lock = { namespace: 'default', name: 'job' } as const;
-/** By which the ids of leases rise: the first of the former cluster is 2. */
+/** Offset added to lease ids. The old cluster's first lease is 2. */
 const shift = 2 ** 40;
 const order: RestoreOrder = { revision: 2 ** 50, featureLevel: 8, firstLeaseId: shift + 2, revokesTokens: false };
 
@@ -84,7 +84,7 @@ describe('a restored state', () => {
     expect(state.view('default', 'web', 'stays')).toEqual(before);
   });
 
-  it('gives leases other ids, and those with instances ten minutes at least', () => {
+  it('renumbers leases, and gives those with instances at least ten minutes', () => {
     const driver = formerCluster();
     const state = loaded(restoredFrom(driver), order);
     for (let leaseId = 1; leaseId <= 6; leaseId += 1) expect(state.lease(leaseId)).toBeUndefined();
@@ -99,7 +99,7 @@ describe('a restored state', () => {
     expect(state.counts().sessions).toBe(0);
   });
 
-  it('keeps who holds a lock, with its token, and nobody who waits', () => {
+  it('keeps lock holders and their tokens, but drops waiters', () => {
     const driver = formerCluster();
     const state = loaded(restoredFrom(driver), order);
     const table = state.table(lockTableName);
@@ -110,7 +110,7 @@ describe('a restored state', () => {
     expect([...table.records(leaseScope(shift + 3))]).toEqual([]);
   });
 
-  it('has the sessions of keys under other ids, and lets them end, also those without a time to live', () => {
+  it('renumbers Consul sessions and lets them expire, even those without a TTL', () => {
     const driver = formerCluster();
     const session = { namespace: 'default', lockDelayMs: 0, deletesKeys: true, about: '{}' };
     const command = (change: KeyCommand): void => {
@@ -136,7 +136,7 @@ describe('a restored state', () => {
     }
   });
 
-  it('does not answer from what the former cluster has changed', () => {
+  it('serves no history from the old cluster', () => {
     const driver = formerCluster();
     const state = loaded(restoredFrom(driver), order);
     expect(state.historyFloor).toBe(order.revision);
@@ -151,7 +151,7 @@ describe('a restored state', () => {
     expect([...table.records('role')]).toHaveLength(1);
   });
 
-  it('goes on like any other: it takes commands, is stored, and can be restored again', () => {
+  it('accepts commands, persists, and can be restored again', () => {
     const first = formerCluster();
     const state = loaded(restoredFrom(first), order);
     const store = new Map(restoredFrom(first));
@@ -177,7 +177,7 @@ describe('a restored state', () => {
     expect(twice.counts()).toMatchObject({ instances: 4 });
   });
 
-  it('goes on from the records of the first version, at the level of this one', () => {
+  it('converts records of the first version to the current level', () => {
     const first = new Driver();
     first.apply({ kind: 'grant-lease', ttlMs: 20_000 });
     first.apply(register(nameOf('leased'), { lifetime: { kind: 'lease', leaseId: 1 } }));
@@ -203,7 +203,7 @@ describe('a restored state', () => {
     expect(reload(records, state.position).stateHash).toBe(state.stateHash());
   });
 
-  it('is stored as before in later versions', () => {
+  it('keeps its stored format', () => {
     const driver = formerCluster();
     const records = restoredFrom(driver);
     const kept = golden('state-restored-v8.hex', new Map([...records].toSorted(([a], [b]) => (a < b ? -1 : 1))));

@@ -83,7 +83,7 @@ describe('a session', () => {
     expect(driver.state.session(2)).toBeUndefined();
   });
 
-  it('writes at one revision, a refused operation holding up none of the others', () => {
+  it('writes in one revision, and a rejected operation does not affect the others', () => {
     const driver = withSessions(1);
     for (const id of ['others', 'theirs']) driver.apply(register(nameOf(id)));
     const { result, events, leases } = driver.apply(
@@ -113,13 +113,13 @@ describe('a session', () => {
       [3, 'a'],
       [3, 'b'],
     ]);
-    // A write is no sign of life.
+    // A write does not renew the lease.
     expect(leases).toEqual([]);
     expect(driver.state.lease(1)).toMatchObject({ epoch: 1, instances: 2 });
     expect(leaseOf(driver.state, 'a')).toBe(1);
   });
 
-  it('updates and removes what it holds; what changes nothing opens no revision', () => {
+  it('updates and removes its instances, and opens no revision for a no-op', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a'), start('b')]));
     const changed = driver.apply(write(1, 2, [update('a', 'new'), remove('b', 1, 'scaled down')]));
@@ -138,7 +138,7 @@ describe('a session', () => {
     expect(outcomesOf(wrong.result)[0]).toEqual({ status: 'refused', incarnation: 1, reason: 'SUPERSEDED' });
   });
 
-  it('starts its own instance anew, and restores an equal one to no effect', () => {
+  it('re-registers its own instance, while restoring an identical one is a no-op', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a')]));
     const again = driver.apply(write(1, 2, [start('a')]));
@@ -151,7 +151,7 @@ describe('a session', () => {
     expect(outcomesOf(other.result)).toEqual([{ status: 'replaced', incarnation: 4 - 1, reason: '' }]);
   });
 
-  it('answers its last write again with the first result, and does nothing twice', () => {
+  it('returns the stored result for a retry of its last write', () => {
     const driver = withSessions(1);
     const first = driver.apply(write(1, 1, [start('a'), start('b')]));
     driver.apply(register(nameOf('a')));
@@ -163,7 +163,7 @@ describe('a session', () => {
     expect(driver.state.stateHash()).toBe(hash);
   });
 
-  it('refuses its last sequence with another number of operations, and changes nothing', () => {
+  it('rejects its last sequence with another number of operations, and changes nothing', () => {
     const driver = withSessions(1);
     const first = driver.apply(write(1, 1, [start('a'), start('b')]));
     const hash = driver.state.stateHash();
@@ -173,7 +173,7 @@ describe('a session', () => {
     expect(driver.apply(write(1, 1, [start('a'), start('b')])).result).toEqual(first.result);
   });
 
-  it('refuses a lower sequence and one with a gap before it', () => {
+  it('rejects a lower sequence and one with a gap before it', () => {
     const driver = withSessions(1);
     expectRefused(driver, write(1, 2, [start('a')]), 'INVALID_FIELD', 'write.sequence');
     for (const sequence of [1, 2]) driver.apply(write(1, sequence, [start('a')]));
@@ -182,7 +182,7 @@ describe('a session', () => {
     expect(driver.apply(write(1, 3, [start('a')])).result.kind).toBe('session-written');
   });
 
-  it('that never was or has ended is unknown to every command', () => {
+  it('is unknown to every command if it never existed or has ended', () => {
     const driver = withSessions(1);
     driver.apply({ kind: 'grant-lease', ttlMs: 1_000 });
     driver.apply(close(1));
@@ -197,7 +197,7 @@ describe('a session', () => {
 });
 
 describe('the streams of a session', () => {
-  it('follow each other: a higher one takes over, its deadline starts, and the one before is over', () => {
+  it('take over in order, restarting the deadline and fencing the previous stream', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a')]));
     const { result, leases, sessions, events } = driver.apply(attach(1, 3));
@@ -208,14 +208,14 @@ describe('the streams of a session', () => {
     expectRefused(driver, write(1, 2, [start('a')], 1), 'SESSION_TAKEN', 'open.session_id');
     expectRefused(driver, close(1, 1), 'SESSION_TAKEN', 'open.session_id');
     expectRefused(driver, attach(1, 2), 'SESSION_TAKEN', 'open.session_id');
-    // An expiry that was decided before the stream came is void.
+    // An expiry proposed before the new stream attached has no effect.
     expectRefused(driver, { kind: 'expire-lease', leaseId: 1, epoch: 1, term: 1 }, 'UNKNOWN_LEASE', 'epoch');
     const repeat = driver.apply(attach(1, 3));
     expect(repeat.result).toEqual(result);
     expect(repeat).toMatchObject({ leases: [], sessions: [] });
   });
 
-  it('keep a late update of an earlier one out, though it comes by another member', () => {
+  it('reject a late update from an earlier stream, even through another member', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a')]));
     const late = write(1, 2, [update('a', 'late')], 1);
@@ -258,7 +258,7 @@ describe('the end of a session', () => {
     expect(state.apply(must(driver.entries.at(-1), 'entry')).events).toEqual(reaped.events);
   });
 
-  it('comes with its lease: expired or revoked', () => {
+  it('occurs when its lease expires or is revoked', () => {
     const ends = [
       [{ kind: 'expire-lease', leaseId: 1, epoch: 1, term: 1 }, 'expired', 'lease-expired'],
       [{ kind: 'revoke-lease', leaseId: 1 }, 'revoked', 'lease-revoked'],
@@ -274,7 +274,7 @@ describe('the end of a session', () => {
     }
   });
 
-  it('does not come with its last instance', () => {
+  it('does not occur when its last instance is removed', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a')]));
     driver.apply(write(1, 2, [remove('a')]));
@@ -282,8 +282,8 @@ describe('the end of a session', () => {
   });
 });
 
-describe('two processes that fight for one id', () => {
-  it('take it over by explicit starts; the loser is told, and changes nothing of the winner', () => {
+describe('two processes that compete for one id', () => {
+  it('take over by explicit registration; the loser is notified and cannot affect the winner', () => {
     const driver = withSessions(2);
     driver.apply(write(1, 1, [start('a', 'of 1')]));
     const taken = driver.apply(write(2, 1, [start('a', 'of 2')]));
@@ -300,7 +300,7 @@ describe('two processes that fight for one id', () => {
     expect(leaseOf(driver.state, 'a')).toBe(2);
   });
 
-  it('does not flip back by itself: what was superseded is never restored, not even over nothing', () => {
+  it('never restore a superseded instance automatically, even if it is absent', () => {
     const driver = withSessions(2);
     driver.apply(write(1, 1, [start('a')]));
     driver.apply(write(2, 1, [start('a')]));
@@ -311,13 +311,13 @@ describe('two processes that fight for one id', () => {
       { status: 'refused', incarnation: 0, reason: 'SUPERSEDED' },
       { status: 'registered', incarnation: 4, reason: '' },
     ]);
-    // Only its user starts it again, and from then on it is the session's as before.
+    // Only an explicit registration returns it to the session.
     expect(outcomesOf(driver.apply(write(1, 3, [start('a')])).result)[0]?.status).toBe('registered');
     expect(driver.state.session(1)?.lost).toEqual([]);
     expect(outcomesOf(driver.apply(write(1, 4, [restore('a', 0)])).result)[0]?.status).toBe('unchanged');
   });
 
-  it('lets a process restore after its session before this one, but not over another', () => {
+  it("can restore an instance from their own previous session, but not replace another's", () => {
     const driver = withSessions(2, new Driver({ eventsPerRevisionMax: 1 }));
     driver.apply(write(1, 1, [start('a')]));
     driver.apply(write(1, 2, [start('b')]));
@@ -334,7 +334,7 @@ describe('two processes that fight for one id', () => {
     expect(driver.state.session(2)).toMatchObject({ instances: 2 });
   });
 
-  it('takes nothing over by a restore without an incarnation of its own', () => {
+  it('cannot take over through a restore without their own incarnation', () => {
     const driver = withSessions(1);
     driver.apply(register(nameOf('a')));
     const { result } = driver.apply(write(1, 1, [restore('a', 0)]));
@@ -342,8 +342,8 @@ describe('two processes that fight for one id', () => {
   });
 });
 
-describe('instances lost', () => {
-  it('to a register or a batch of others are told with what took over, those deregistered without', () => {
+describe('lost instances', () => {
+  it('are reported with the replacing incarnation, or with none if deregistered', () => {
     const driver = withSessions(1);
     driver.apply(
       write(
@@ -371,7 +371,7 @@ describe('instances lost', () => {
     expect(state.session(1)).toEqual(driver.state.session(1));
   });
 
-  it('are no more than its updates: what an operator changes stays the session’s', () => {
+  it('do not include instances that an operator only updates', () => {
     const driver = withSessions(1);
     driver.apply(write(1, 1, [start('a')]));
     const { sessions } = driver.apply({ kind: 'update', name: nameOf('a'), spec: specBytes('x'), incarnation: 1 });
@@ -379,7 +379,7 @@ describe('instances lost', () => {
     expect(driver.state.session(1)).toMatchObject({ instances: 1, lost: [] });
   });
 
-  it('are remembered up to the bound; beyond it nothing is restored over nothing', () => {
+  it('are tracked up to the limit; beyond it no absent instance is restored', () => {
     const driver = withSessions(1, new Driver({ lostPerSessionMax: 2 }));
     driver.apply(write(1, 1, [start('a'), start('b'), start('c')]));
     driver.apply(deregister('a'));
@@ -406,7 +406,7 @@ function batch(ids: readonly string[]): CommandBody {
 }
 
 describe('the lease of a session', () => {
-  it('takes only what comes through the session', () => {
+  it('accepts registrations only through the session', () => {
     const driver = withSessions(1);
     const lifetime = { kind: 'lease', leaseId: 1 } as const;
     expectRefused(driver, register(nameOf('a'), { lifetime }), 'UNKNOWN_LEASE', 'lease_id');

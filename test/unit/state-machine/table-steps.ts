@@ -36,7 +36,7 @@ import {
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import type { Present } from './twin-steps.ts';
 
-/** A command of a table, or beside one; its lease and term are chosen when its turn comes. */
+/** A table command or a related one. Its lease and term are chosen when it runs. */
 export type TableStep = (present: Present, term: number) => CommandBody;
 
 const within = fc.constantFrom('default', 'default', 'default', 'other');
@@ -46,7 +46,7 @@ function changeOf(table: string, command: Uint8Array): CommandBody {
   return { kind: 'change-table', table, command };
 }
 
-// Enough keys that those which were deleted reach their bounds together.
+// Enough keys to reach the limits on deleted keys.
 const keys = fc.integer({ min: 0, max: 29 }).map((n) => (n === 0 ? 'k~' : `k${n}`));
 const valueBytes = fc.oneof(
   { arbitrary: fc.nat(3), weight: 12 },

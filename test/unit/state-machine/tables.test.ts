@@ -67,7 +67,7 @@ describe('a table', () => {
     expect([...state.table('notes').records('eu', 'a')].map(({ id }) => id)).toEqual(['b/2']);
   });
 
-  it('tells the changes of one scope behind a revision, as many as it remembers', () => {
+  it("lists a scope's retained changes after a revision", () => {
     run(put('eu', 'a', 'one'), put('us', 'a', 'x'), put('eu', 'a', 'uno'), put('eu', 'a', ''));
     expect(shown('eu', 1)).toEqual(['3 a: one to uno, written', '4 a: uno to -, removed']);
     expect(state.table('notes').floor).toBe(1);
@@ -75,7 +75,7 @@ describe('a table', () => {
     expect([state.table('notes').changedAt('eu'), state.table('notes').changedAt('none')]).toEqual([4, 0]);
   });
 
-  it('forgets nothing of the instances, however often it changes', () => {
+  it('never trims the instance history, however often it changes', () => {
     run(register('one'), register('two'));
     for (let i = 0; i < 10; i++) run(put('eu', 'a', `value ${i}`));
     const changes = [...state.changes('default', 'web', state.historyFloor, state.position.revision)];
@@ -84,7 +84,7 @@ describe('a table', () => {
     expect(state.historyFloor).toBe(1);
   });
 
-  it('comes back from the store with its changes and the same hash', () => {
+  it('reloads with its changes and the same hash', () => {
     run(register('one'), put('eu', 'a', 'one'), put('eu', 'a', 'uno'), put('us', 'b', 'x'), put('eu', 'b', 'two'));
     const { position } = state;
     const before = {
@@ -103,14 +103,14 @@ describe('a table', () => {
     expect(shown('eu', 5)).toEqual(['7 a: uno to eins, written']);
   });
 
-  it('halts at a command that it cannot read, and at a table that this build does not have', () => {
+  it('halts on a malformed command or an unknown table', () => {
     const command = new Uint8Array([1]);
     expect(() => run({ kind: 'change-table', table: 'notes', command })).toThrow(InvariantError);
     expect(() => run({ kind: 'change-table', table: 'other', command })).toThrow(InvariantError);
   });
 });
 
-it('keys of tables are read as they were written, and hold no other names', () => {
+it('table keys round-trip and reject invalid names', () => {
   const record = { kind: 'table-record', table: 'notes', scope: 'eu', id: 'a/b' };
   expect(parseKey(tableRecordKey('notes', 'eu', 'a/b'))).toEqual(record);
   expect(parseKey(tableChangeKey('notes', 7))).toEqual({ kind: 'table-change', table: 'notes', sequence: 7 });

@@ -11,7 +11,7 @@ import { command, nameOf, specBytes } from '../../kit/support/state-machine/driv
 import { specRevisionOf } from './dumb-checks.ts';
 import type { DumbInstance } from './dumb-encodings.ts';
 
-/** Small, so that each of them is met often. */
+/** Small, so that each limit is reached often. */
 export const bounds = {
   eventsPerRevisionMax: 3,
   revisionBytesMax: 150,
@@ -22,7 +22,7 @@ export const bounds = {
   historyBytesMax: 900,
 };
 
-/** A command whose numbers are chosen when its turn comes: 'current' is what the state then holds. */
+/** A command whose numbers are resolved when it runs. 'current' is the state's value at that time. */
 export interface Step {
   readonly kind: Exclude<CommandBody['kind'], 'set-status' | 'change-table' | 'mark-drained' | 'change-instances'>;
   readonly id: string;
@@ -34,17 +34,17 @@ export interface Step {
   readonly incarnation: 'current' | 'zero' | 'other';
   readonly epoch: 'current' | 'other';
   readonly term: 'current' | 'other';
-  /** Which of the leases there are, or one that never was. */
+  /** Selects an existing lease, or one that never existed. */
   readonly lease: number;
   readonly requestId: string;
   readonly actor: string;
-  /** Of a batch or a write of a session. */
+  /** Items of a batch or session write. */
   readonly parts: readonly Part[];
   readonly attachment: 'current' | 'higher' | 'lower';
   readonly sequence: 'next' | 'last' | 'lower' | 'gap';
 }
 
-/** What the numbers of a step are chosen by. */
+/** The state from which a step's numbers are resolved. */
 export interface Present {
   readonly featureLevel: number;
   readonly nextLeaseId: number;
@@ -139,7 +139,7 @@ function serviceOf({ service }: Pick<Step, 'service'>, { featureLevel }: Present
   return featureLevel < 8 ? service : service.replace('-', '_');
 }
 
-/** Chooses the numbers by what is there at this moment. */
+/** Resolves a step's numbers against the current state. */
 export function resolve(step: Step, present: Present, term: number): Command {
   const name = nameOf(step.id, serviceOf(step, present), step.namespace);
   const incarnation = chosenIncarnation(step.incarnation, name, present);
@@ -168,7 +168,7 @@ export function resolve(step: Step, present: Present, term: number): Command {
       case 'update':
       case 'update-at': {
         const update = { name, spec, incarnation: Math.max(1, incarnation) };
-        // Refused below its level it would have no text.
+        // Below its feature level, a rejected 'update-at' would have no message.
         if (step.kind === 'update' || present.featureLevel < 4) return { kind: 'update', ...update };
         const modifyRevision = (present.find(name)?.modifyRevision ?? 1) - (step.lease % 2);
         return { kind: 'update-at', ...update, modifyRevision };

@@ -71,7 +71,7 @@ function expectSession(state: RegistryState, dumb: DumbRegistry, sessionId: numb
   );
 }
 
-/** What the run must have met. */
+/** The kinds of outcome, for checking the run's coverage. */
 function* sortsOf({ results, sessions }: ApplyOutcome): Iterable<string> {
   for (const result of results) {
     if (result.kind === 'refused') {
@@ -102,7 +102,7 @@ function expectChanges(state: RegistryState, dumb: DumbRegistry, from: number, t
   }
 }
 
-describe('RegistryState and a dumb registry', () => {
+describe('RegistryState and its reference model', () => {
   it('agree on results, events, reads, persisted records and hash after every entry', () => {
     const seen = new Set<string>();
     fc.assert(
@@ -164,7 +164,7 @@ describe('RegistryState and a dumb registry', () => {
         expectChanges(state, dumb, state.historyFloor, from);
         release();
 
-        // What was flushed and the entries after it give the same state, whatever was flushed.
+        // Any flushed state plus the later entries must give the same state.
         const packed = reload(store, stored, driver.bounds).state;
         const tail = driver.entries.filter((entry) => entry.index > stored.index);
         for (const loaded of [packed, reloadFlat(packed, store, driver.bounds)]) {
@@ -178,7 +178,7 @@ describe('RegistryState and a dumb registry', () => {
       }),
       { numRuns: 150, seed: 20_261_121 },
     );
-    // The run is void unless it met every kind of result.
+    // The run must have covered every kind of result.
     expect([...seen].toSorted()).toEqual([
       'ALREADY_REGISTERED if_absent',
       'ALREADY_REGISTERED items[n].if_absent',

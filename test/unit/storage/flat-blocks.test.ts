@@ -3,7 +3,7 @@ import { BlockPacker, blockBytesMin } from '../../../src/core/storage/state/flat
 import { sealValue } from '../../../src/core/storage/state/state-envelope.ts';
 
 describe('a value in its envelope', () => {
-  it.each([0, 1, 300, 3 * blockBytesMin])('of %i bytes is packed as the bare one is', (bytes) => {
+  it.each([0, 1, 300, 3 * blockBytesMin])('of %i bytes is packed like the bare value', (bytes) => {
     const [sealed, bare] = [new BlockPacker(), new BlockPacker()];
     const value = Buffer.alloc(bytes, 7);
     for (const key of ['a', 'b', 'c/default/web/1']) {
@@ -12,7 +12,7 @@ describe('a value in its envelope', () => {
     expect(sealed.take().equals(bare.take())).toBe(true);
   });
 
-  it('is refused under another key, cut short, or with any byte changed', () => {
+  it('is rejected under another key, truncated, or with any byte changed', () => {
     const sealed = sealValue(Buffer.from('b/0001'), Buffer.from('value'));
     expect(() => new BlockPacker().addSealed('b/0002', sealed)).toThrow('does not match');
     for (const [at, byte] of sealed.entries()) {

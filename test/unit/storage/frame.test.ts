@@ -35,7 +35,7 @@ function segmentWith(entries: readonly Entry[], encoder = new FrameEncoder(), at
 }
 
 describe('a frame', () => {
-  it('gives back what was put in, from a buffer that is used again', () => {
+  it('round-trips through a reused buffer', () => {
     const encoder = new FrameEncoder();
     const sizes = fc.array(fc.oneof(fc.nat(50), fc.nat(9_000), fc.constantFrom(3_992, 4_052, 4_072, 8_124)), {
       maxLength: 12,
@@ -75,7 +75,7 @@ describe('a frame', () => {
     expect(() => new FrameEncoder().encode(head, [tooLarge])).toThrow(InvariantError);
   });
 
-  it('carries numbers up to 2^53 - 1 and refuses what is none of them', () => {
+  it('holds integers up to 2^53 - 1 and rejects other numbers', () => {
     const most = Number.MAX_SAFE_INTEGER;
     const bytes = new FrameEncoder().encode({ ...head, sequence: most, commit: most, firstIndex: most }, []);
     const segment = Buffer.alloc(framePagesMax * pageBytes);
@@ -92,7 +92,7 @@ describe('a frame', () => {
     }
   });
 
-  it('is refused in another segment, and at the end of a file that was cut', () => {
+  it('is rejected in another segment or in a truncated file', () => {
     const segment = segmentWith(entriesAfter(emptyBase, 3, 1, 4_000));
     expect(readFrame(segment, 0, head.segment + 1).kind).toBe('bad');
     expect(readPage(segment, 0, head.segment + 1)).toEqual({ kind: 'bad' });
@@ -101,7 +101,7 @@ describe('a frame', () => {
     expect(readFrame(segment, 8 * pageBytes, head.segment)).toEqual({ kind: 'zero' });
   });
 
-  it('names entries whose hash does not follow from their content', () => {
+  it('reports entries whose hash does not match their content', () => {
     const entries = entriesAfter(emptyBase, 3, 1, 10).map((entry) => {
       return entry.index === 2 ? { ...entry, hash: '0123456789abcdef' } : entry;
     });
@@ -110,14 +110,14 @@ describe('a frame', () => {
     expect(reading.kind).toBe('intact');
     if (reading.kind !== 'intact') return;
     expect(readEntries(segment, 0, reading.frame)).toContain('the prefix hash of entry 2 is 0123456789abcdef');
-    // Lengths inside the payload are never believed beyond it.
+    // Lengths in the payload are bounds-checked.
     const cut = { ...reading.frame, payloadBytes: 25 };
     expect(readEntries(segment, 0, cut)).toContain('entry 1 reaches beyond the frame');
     expect(readEntries(segment, 0, { ...reading.frame, entryCount: 1 })).toContain('bytes follow the last entry');
     expect(readEntries(segment, 0, { ...reading.frame, entryCount: 2 ** 31 })).toContain('prefix hash of entry 2');
   });
 
-  it('is never called intact when it is made of random bytes', () => {
+  it('is never considered intact if it consists of random bytes', () => {
     const segment = Buffer.alloc(framePagesMax * pageBytes);
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: pageBytes }), (bytes) => {

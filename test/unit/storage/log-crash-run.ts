@@ -13,19 +13,19 @@ import { turns } from '../../kit/doubles/log-fixture.ts';
 interface Version {
   readonly start: LogBase;
   readonly entries: readonly Entry[];
-  /** Entries of this version that later calls may have replaced: those behind this index. */
+  /** Entries of this version that later calls may have replaced: those after this index. */
   readonly firstIndex: number;
 }
 
 export const crashSegmentBytes = 12 * 4_096;
 
-/** One log through calls, crashes and openings, with all that it may hold. */
+/** Drives one log through calls, crashes and reopens, and tracks its possible contents. */
 export class CrashRun {
   readonly #random: SeededRandom;
   #disk: MemoryDisk;
   #log!: SegmentedLog;
   #clock = new ManualClock();
-  /** Of this opening; the first is what was recovered. */
+  /** Versions since the log was opened, starting with the recovered one. */
   #versions: Version[] = [];
   /** Position of the last version that is known to be durable. */
   #durable = 0;
@@ -128,7 +128,7 @@ export class CrashRun {
   #checkAgainst({ base, entries, commit }: RecoveredLog, possible: readonly Version[]): void {
     assert(possible.length > 0, 'the log holds what no call wrote');
     const found = new Set(entries.map(({ index, hash }) => `${index}/${hash}`));
-    // Whatever was acknowledged and not superseded since, by a call that may have been durable, is there.
+    // Every acknowledged entry must be present, unless a possibly durable call has superseded it.
     const later = this.#versions.slice(this.#durable + 1);
     const untouched = Math.min(...later.map(({ firstIndex }) => firstIndex), Infinity);
     for (const { index, hash } of pick(this.#versions, this.#durable).entries) {
@@ -155,7 +155,7 @@ export class CrashRun {
     else this.#append();
   }
 
-  /** The file system refuses something soon; the log then ends, and what it acknowledged stays. */
+  /** Injects a disk failure. The log then stops, and acknowledged entries must survive. */
   #fault(): void {
     if (this.#below('fault', 3) !== 0) return;
     this.counts.faults += 1;

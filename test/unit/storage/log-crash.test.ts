@@ -4,7 +4,7 @@ import { newLogDisk } from '../../kit/doubles/log-fixture.ts';
 import { scale } from '../../kit/support/storage/scale.ts';
 
 describe('a log through crashes', () => {
-  it('holds everything acknowledged and nothing that nobody wrote', async () => {
+  it('keeps every acknowledged entry and invents none', async () => {
     const sums = new Map<string, number>();
     const runs = 60 * scale;
     for (let seed = 1; seed <= runs; seed++) {
@@ -16,7 +16,7 @@ describe('a log through crashes', () => {
       }
       for (const [name, count] of Object.entries(run.counts)) sums.set(name, (sums.get(name) ?? 0) + count);
     }
-    // Every kind of thing must really have happened.
+    // The runs must have covered every kind of event.
     expect(sums.size).toBe(8);
     for (const [name, count] of sums) expect([name, count > runs / 3]).toEqual([name, true]);
   });

@@ -35,7 +35,7 @@ function dataFor(pages: number): number {
 /**
  * A log with acknowledged entries and one frame of `pages` pages whose write never returned.
  *
- * @param place `same`: behind the others. `next`: the first frame of a new segment. `fork`: superseding some entries.
+ * @param place `same`: after the others. `next`: the first frame of a new segment. `fork`: superseding some entries.
  */
 async function unfinished(pages: number, place: 'same' | 'next' | 'fork'): Promise<Unfinished> {
   const disk = await newLogDisk();
@@ -75,7 +75,7 @@ async function checkOpens(found: Unfinished, disk: MemoryDisk, expectWhole: bool
   return opened.recovered.torn?.pages;
 }
 
-describe('the last frame, not acknowledged', () => {
+describe('an unacknowledged last frame', () => {
   for (const place of ['same', 'next', 'fork'] as const) {
     it(`opens with every subset of its pages on disk: ${place}`, async () => {
       const pagesMax = place === 'same' ? 8 : 5;
@@ -88,7 +88,7 @@ describe('the last frame, not acknowledged', () => {
           const keep = (page: number): boolean => ((subset >> (page - found.at / pageBytes)) & 1) === 1;
           const disk = found.disk.fork().crash({ page: (_path, page) => keep(page), change: () => true });
           const wiped = await checkOpens(found, disk, subset === all);
-          // From the frame's begin to the last page of it that is there.
+          // From the start of the frame to its last page on disk.
           expect(wiped).toBe(subset === 0 || subset === all ? undefined : 32 - Math.clz32(subset));
           if (wiped !== undefined) torn += 1;
         }
@@ -98,7 +98,7 @@ describe('the last frame, not acknowledged', () => {
   }
 
   for (const [pages, step] of effort === 'quick' ? quickCuts : cuts) {
-    it(`of ${pages} pages, cut at any byte: opens, or is named where the cut is inside a page`, async () => {
+    it(`of ${pages} pages, cut at any byte, opens or is reported as corrupt if cut inside a page`, async () => {
       const found = await unfinished(pages, 'same');
       const whole = found.disk.crash({ page: () => true, change: () => true });
       const end = found.at + pages * pageBytes;
@@ -121,7 +121,7 @@ describe('the last frame, not acknowledged', () => {
     });
   }
 
-  it('is named where the whole of it is missing, but entries of it were applied', async () => {
+  it('is reported as corrupt if it is missing although its entries were applied', async () => {
     const found = await unfinished(3, 'same');
     const disk = found.disk.crash(keepNothing);
     expect(await damageOf(disk.fork(), { appliedIndex: 5 })).toMatchObject({ file: found.path, offset: found.at });

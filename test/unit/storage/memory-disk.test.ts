@@ -32,7 +32,7 @@ describe('the disk in memory', () => {
     expect(await disk.crash(keepAll).list('')).toEqual([]);
   });
 
-  it('loses a whole tree with the name of its directory', async () => {
+  it('loses a whole tree if its directory entry was not synced', async () => {
     const disk = new MemoryDisk();
     await disk.makeDirectory('one');
     await disk.writeWhole('one/file', Buffer.from('x'));
@@ -59,7 +59,7 @@ describe('the disk in memory', () => {
     );
   });
 
-  it('never answers a process that has ended, and lets it change nothing', async () => {
+  it('neither responds to a crashed process nor lets it change anything', async () => {
     for (let moment = 0; moment < 30; moment++) {
       const disk = await diskWithFile();
       const file = await disk.open('file');
@@ -74,12 +74,12 @@ describe('the disk in memory', () => {
       await turns(50);
       expect(after.contentOf('file').equals(content)).toBe(true);
       if (before) expect(content[0]).toBe(1);
-      // An answer that was on its way speaks the truth.
+      // A response that was already in flight must be accurate.
       if (answered) expect(content[0]).toBe(1);
     }
   });
 
-  it('shows after a failed sync what the medium lacks, until it is written again', async () => {
+  it('serves cached data after a failed sync, which is not durable until rewritten', async () => {
     const disk = await diskWithFile();
     const file = await disk.open('file');
     disk.failNext('sync', 'file', 'EIO');
@@ -94,7 +94,7 @@ describe('the disk in memory', () => {
     expect(killed.crash(keepNothing).contentOf('file').toString('latin1', 0, 3)).toBe('new');
   });
 
-  it('fails the planned step only, once for each plan', async () => {
+  it('fails only the chosen step, once per injected fault', async () => {
     const disk = await diskWithFile();
     const file = await disk.open('file');
     disk.failNext('write', 'file', 'short');

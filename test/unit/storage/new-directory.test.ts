@@ -41,7 +41,7 @@ async function contentOf(disk: MemoryDisk, folder: string): Promise<string> {
   return found.join(' ');
 }
 
-it('takes the place of the former parts, which stay, whenever it was interrupted', async () => {
+it('replaces the old parts and keeps them, wherever it was interrupted', async () => {
   const before = await finished();
   let interrupted = 0;
   for (let moment = 0; ; moment += 1) {
@@ -63,7 +63,7 @@ it('takes the place of the former parts, which stay, whenever it was interrupted
   expect(interrupted).toBeGreaterThan(20);
 });
 
-it('leaves parts alone that are not finished', async () => {
+it('ignores incompletely staged parts', async () => {
   const disk = new MemoryDisk();
   await write(disk, '', 'old', ['identity.json']);
   await write(disk, `${newDirectory}/`, 'new', ['identity.json']);

@@ -16,7 +16,7 @@ import { newLogDisk, openLog, turns } from '../../kit/doubles/log-fixture.ts';
 const settled = 200;
 
 describe('sealing', () => {
-  it('puts an empty frame behind an idle log once, within 100 ms', async () => {
+  it('appends one empty frame to an idle log within 100 ms', async () => {
     const disk = await newLogDisk();
     const { log, clock } = await openLog(disk);
     await turns(settled);
@@ -38,7 +38,7 @@ describe('sealing', () => {
     expect(disk.count('write')).toBe(before + 1);
   });
 
-  it('follows the opening of a log that was not sealed, and its closing', async () => {
+  it('happens after opening an unsealed log, and on close', async () => {
     const disk = await newLogDisk();
     const first = await openLog(disk);
     await first.log.append([entryAfter(emptyBase, 1, 10)], 1);
@@ -54,7 +54,7 @@ describe('sealing', () => {
     expect(third.recovered.commit).toBe(1);
   });
 
-  it('fails the log where the disk refuses it', async () => {
+  it('fails the log if the write fails', async () => {
     const disk = await newLogDisk();
     const { log, clock, failures } = await openLog(disk);
     await log.append([entryAfter(emptyBase, 1, 10)], 0);
@@ -68,7 +68,7 @@ describe('sealing', () => {
 });
 
 describe('one frame in flight', () => {
-  it('gathers all that is appended meanwhile, without what was superseded', async () => {
+  it('batches concurrent appends, without superseded entries', async () => {
     const disk = await newLogDisk();
     const { log } = await openLog(disk);
     await turns(settled);
@@ -92,7 +92,7 @@ describe('one frame in flight', () => {
     expect(recovered.commit).toBe(2);
   });
 
-  it('says of superseded entries at once that they are not durable', async () => {
+  it('immediately stops reporting superseded entries as durable', async () => {
     const disk = await newLogDisk();
     const { log } = await openLog(disk);
     const all = entriesAfter(emptyBase, 6, 1, 10);
@@ -108,7 +108,7 @@ describe('one frame in flight', () => {
   });
 });
 
-describe('an error of the disk', () => {
+describe('a disk error', () => {
   const cases: readonly (readonly [DiskStep, number, DiskFault])[] = [
     ['write', 1, 'EIO'],
     ['write', 1, 'ENOSPC'],
@@ -151,7 +151,7 @@ describe('an error of the disk', () => {
     });
   }
 
-  it('in the making of a spare segment ends the log, with the frame in flight', async () => {
+  it('while creating a spare segment fails the log and the frame in flight', async () => {
     for (const [step, path, fault] of [
       ['open', segmentPath(2), 'EIO'],
       ['write', segmentPath(2), 'EIO'],
@@ -179,7 +179,7 @@ describe('an error of the disk', () => {
     }
   });
 
-  it('for lack of room lets the spare segment wait, and the log once it needs that', async () => {
+  it('ENOSPC delays the spare segment, and the log once it needs the spare', async () => {
     for (const step of ['open', 'write', 'sync'] as const) {
       const disk = await newLogDisk();
       for (let use = 0; use < 3; use++) disk.failNext(step, segmentPath(2), 'ENOSPC');
@@ -202,7 +202,7 @@ describe('an error of the disk', () => {
     }
   });
 
-  it('for lack of room does not keep a log from being closed', async () => {
+  it('ENOSPC does not prevent closing the log', async () => {
     const disk = await newLogDisk();
     disk.failNext('write', segmentPath(2), 'ENOSPC');
     disk.failNext('write', segmentPath(2), 'ENOSPC');
@@ -263,7 +263,7 @@ describe('a crash at any moment', () => {
         const found = await openLog(after);
         check(found, acknowledged);
         await turns(settled);
-        // Nothing is left over: the segments that count, one spare, and the mark.
+        // Only the log's segments, one spare and the checkpoint remain.
         const names = await after.list('log');
         const first = must(await readMark(after), 'mark').firstSegment;
         const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
@@ -325,7 +325,7 @@ describe('a crash at any moment', () => {
     expect(moved).toBeGreaterThan(20);
   });
 
-  it('of the making of a log leaves one that can be made again, or the whole', async () => {
+  it('of log creation leaves a complete log, or allows a retry', async () => {
     for (let moment = 0; moment < 60; moment++) {
       for (const choice of choices) {
         const disk = new MemoryDisk();

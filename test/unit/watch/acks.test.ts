@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { TestSink } from './follower.ts';
 import { Harness, reasonOf, transcript } from './hub-harness.ts';
 
-/** Of each watch that covers the service, the highest first. */
+/** The acknowledged revision of each watch on the service, highest first. */
 function acknowledged({ hub }: Harness, service: string, namespace = 'default'): number[] {
   const revisions = [...hub.progressOf(namespace, service)].map(({ acknowledgedRevision }) => acknowledgedRevision);
   return revisions.sort((a, b) => b - a);
 }
 
 describe('acknowledgements of a watch', () => {
-  it('are taken up to what was sent, and refused above', () => {
+  it('are accepted up to the last sent revision, and rejected above it', () => {
     const h = new Harness();
     h.fill('api', 3);
     const sink = new TestSink();
@@ -24,7 +24,7 @@ describe('acknowledgements of a watch', () => {
     expect(acknowledged(h, 'api')).toEqual([4]);
   });
 
-  it('do not go back where one comes late', () => {
+  it('do not go backwards if one arrives late', () => {
     const h = new Harness();
     h.fill('api', 3);
     const sink = new TestSink();
@@ -37,7 +37,7 @@ describe('acknowledgements of a watch', () => {
     expect(acknowledged(h, 'api')).toEqual([3]);
   });
 
-  it('are refused for what waits and is not sent, also for the half of a batch', () => {
+  it('are rejected for queued or partly sent batches', () => {
     const h = new Harness({ catchUpPartBytesMax: 1_024 });
     h.fill('api', 30);
     const sink = new TestSink();
@@ -53,12 +53,12 @@ describe('acknowledgements of a watch', () => {
       h.driver.register('api', `more${i}`);
       h.turn();
     }
-    // The first was taken by the sink, which then said stop.
+    // The sink accepted the first batch and then signalled backpressure.
     stream.ack(1, 31);
     expect(reasonOf(() => stream.ack(1, 32))).toBe('INVALID_FIELD');
   });
 
-  it('are known of each watch that covers a service, also by a prefix or a whole namespace', () => {
+  it('are reported for every watch on a service, including prefix and namespace watches', () => {
     const h = new Harness();
     h.fill('api', 3);
     const stream = h.hub.open(new TestSink());
@@ -79,7 +79,7 @@ describe('acknowledgements of a watch', () => {
     expect(acknowledged(h, 'api', 'other')).toEqual([]);
   });
 
-  it('of a watch that has applied all that it was sent hold for what does not concern it', () => {
+  it('extend over unrelated changes if the watch is up to date', () => {
     const h = new Harness();
     h.fill('api', 3);
     const sink = new TestSink();
@@ -94,7 +94,7 @@ describe('acknowledgements of a watch', () => {
     expect(acknowledged(h, 'api')).toEqual([3]);
   });
 
-  it('count what a watch resumes from, and progress marks, which tell nothing new', () => {
+  it('include the resume revision and progress marks', () => {
     const h = new Harness();
     h.fill('api', 3);
     const stream = h.hub.open(new TestSink(), { identity: 'cert:web', origin: '10.0.0.1:999' });

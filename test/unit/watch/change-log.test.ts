@@ -13,7 +13,7 @@ function userAt(neededFrom: number): { log: ChangeLog | undefined; neededFrom: n
 describe('a reader of changes', () => {
   const subject = { key: 'k', namespace: 'default', service: 'api', servicePrefix: '', matcher: matchAll };
 
-  it('does not begin with a log that has forgotten a part, or that nobody keeps any more', () => {
+  it('does not begin if the log was trimmed too far or has no users', () => {
     const log = new ChangeLog('default/api', 0);
     const user = userAt(0);
     log.users.add(user);
@@ -27,7 +27,7 @@ describe('a reader of changes', () => {
     expect(new ChangesReader(subject, log, 20).begin()).toBe(false);
   });
 
-  it('takes what others may ask for too where that is at most as much again', () => {
+  it('includes older changes for other readers if that at most doubles the batch', () => {
     const log = new ChangeLog('default/api', 0);
     log.users.add(userAt(0));
     for (let revision = 1; revision <= 10; revision++) log.note(`i${revision}`, revision, 1);
@@ -38,7 +38,7 @@ describe('a reader of changes', () => {
 });
 
 describe('a log of changed keys', () => {
-  it('gives each key once, by its last change', () => {
+  it('returns each key once, ordered by its last change', () => {
     const log = new ChangeLog('default/api', 10);
     log.users.add(userAt(10));
     for (const [i, key] of ['a', 'b', 'c', 'a', 'd', 'c'].entries()) log.note(key, 11 + i, 100);
@@ -50,7 +50,7 @@ describe('a log of changed keys', () => {
     expect(() => log.note('e', 10, 1)).toThrow(InvariantError);
   });
 
-  it('gives those of a prefix', () => {
+  it('filters by prefix', () => {
     const log = new ChangeLog('default/', 0);
     log.users.add(userAt(0));
     for (const [i, key] of ['web/1', 'db/1', 'webby/1'].entries()) log.note(key, 1 + i, 1);
@@ -66,7 +66,7 @@ describe('a log of changed keys', () => {
     expect([log.size, log.bytes]).toEqual([100, bytes]);
   });
 
-  it('forgets what lies before the oldest position that somebody needs, and never more', () => {
+  it('trims only entries before the oldest position that a user needs', () => {
     const random = new SeededRandom(7);
     const log = new ChangeLog('default/api', 0);
     const users = [userAt(0), userAt(0)];
@@ -74,7 +74,7 @@ describe('a log of changed keys', () => {
     const last = new Map<string, number>();
     let largest = 0;
     for (let revision = 1; revision <= 10_000; revision++) {
-      // Never seen again, most of them: without forgetting it would grow for ever.
+      // Most keys never recur, so the log would grow forever without trimming.
       const key = `i${random.below('log', 3) === 0 ? random.below('log', 50) : revision}`;
       log.note(key, revision, 1);
       last.delete(key);

@@ -21,7 +21,7 @@ function register(h: Harness, service: string, id: string, ...tags: string[]): v
 }
 
 describe('a watch with a filter', () => {
-  it('sees instances come, leave the filter and go, and nothing of others', () => {
+  it('sees matching instances appear, stop matching and disappear, and no others', () => {
     const h = new Harness();
     register(h, 'api', 'one', 'blue');
     register(h, 'api', 'two');
@@ -37,11 +37,11 @@ describe('a watch with a filter', () => {
     h.driver.deregister('api', 'two');
     h.turn();
     expect(transcript(sink)).toEqual(['snapshot 0-2 1', 'delta 2-9 3']);
-    // A registration over another is an incarnation of its own: the one that is there now.
+    // Re-registering creates a new incarnation, which the event reports.
     expect(eventsOf(sink)).toEqual(['1 put api/one', '4 put api/three', '5 leaves api/one 5', '8 delete api/three 4']);
   });
 
-  it('is sent nothing where nothing matters to it, and goes on without a gap', () => {
+  it('receives nothing for unrelated changes, and continues without a gap', () => {
     const h = new Harness();
     const sink = new TestSink();
     h.watch(h.hub.open(sink), { matcher: tagged('blue'), progressIntervalMs: 200 });
@@ -58,7 +58,7 @@ describe('a watch with a filter', () => {
     expect(sink.responses().at(-1)?.header?.ageMs).toBe(12);
   });
 
-  it('resumes with what its filter saw, also where that is nothing for long', () => {
+  it('resumes with the matching changes, even across a long run of unrelated ones', () => {
     const h = new Harness();
     register(h, 'api', 'one', 'blue');
     for (let i = 0; i < 3_000; i++) h.driver.register('api', `i${i % 7}`);
@@ -72,7 +72,7 @@ describe('a watch with a filter', () => {
     expect(eventsOf(sink)).toEqual(['3002 leaves api/one 3002']);
   });
 
-  it('has pages of a snapshot that hold what matches, and is told when it has all with `once`', () => {
+  it('receives only matching instances in its snapshot parts, and then ends with `once`', () => {
     const h = new Harness({ catchUpPartBytesMax: 1_024 });
     for (let i = 0; i < 60; i++) register(h, 'api', `i${i}`, ...(i % 2 === 0 ? ['blue'] : []));
     h.turn();
@@ -84,7 +84,7 @@ describe('a watch with a filter', () => {
     expect(eventsOf(sink).length).toBe(30);
   });
 
-  it('is told of coalesced changes what matches, and what does not as left', () => {
+  it('receives non-matching instances as `leaves` in coalesced changes', () => {
     const h = new Harness({ backlogBytesMax: 600, plainCatchUpBytesMax: 100 });
     register(h, 'api', 'keeps', 'blue');
     register(h, 'api', 'leaves', 'blue');
@@ -106,7 +106,7 @@ describe('a watch with a filter', () => {
     expect(eventsOf(sink, 1)).toEqual(['23 put api/keeps', '25 leaves api/leaves 0', '25 delete api/goes 0']);
   });
 
-  it('shares its batches with equal ones, whose events are judged once', () => {
+  it('shares batches with equal watches, and filters each event once', () => {
     const h = new Harness();
     let judged = 0;
     const blue = tagged('blue');
@@ -126,7 +126,7 @@ describe('a watch with a filter', () => {
     for (const sink of sinks) expect(sink.sent[1]).toBe(sinks[0]?.sent[1]);
   });
 
-  it('keeps a snapshot for the next one although others change', () => {
+  it('keeps its snapshot cached when only non-matching instances change', () => {
     const h = new Harness();
     register(h, 'api', 'one', 'blue');
     h.turn();
@@ -141,7 +141,7 @@ describe('a watch with a filter', () => {
 });
 
 describe('a watch with a prefix', () => {
-  it('covers the services whose names begin so, in the order of the changes', () => {
+  it('covers the matching services, in order of change', () => {
     const h = new Harness();
     h.fill('web', 1);
     h.fill('web-admin', 2);
@@ -154,7 +154,7 @@ describe('a watch with a prefix', () => {
     expect(eventsOf(sink).slice(3)).toEqual(['5 put web-admin/new', '7 put web/new', '9 put webby/new']);
   });
 
-  it('resumes, and is forgotten with the last of its kind', () => {
+  it('resumes, and its group is removed with the last watch', () => {
     const h = new Harness();
     for (const service of ['web', 'db', 'webby']) h.driver.register(service, 'new');
     h.turn();
@@ -170,7 +170,7 @@ describe('a watch with a prefix', () => {
 });
 
 describe('the map of scopes', () => {
-  it('finds service, namespace and prefixes by one look-up a length, however many prefixes there are', () => {
+  it('needs one lookup per prefix length, however many prefixes there are', () => {
     const map = new ScopeMap<string>();
     const scope = (service: string, servicePrefix = ''): Parameters<typeof map.add>[0] => ({
       namespace: 'default',

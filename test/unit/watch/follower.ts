@@ -5,7 +5,7 @@ type Response = rollcall.v1.WatchResponse;
 
 export const kinds = ['', 'snapshot', 'delta', 'reset', 'progress', 'ended'] as const;
 
-/** A sink that takes as much as it is told to, and keeps what it was sent. */
+/** A sink that accepts a set number of responses and records them. */
 export class TestSink implements WatchSink {
   /** Responses that it still takes; Infinity: a fast reader. */
   credit = Infinity;

@@ -67,7 +67,7 @@ export class Harness {
   }
 }
 
-/** What was sent, as `kind from-to events`, parts that go on with a plus. */
+/** Formats the responses as `kind from-to events`, with a plus if more parts follow. */
 export function transcript(sink: TestSink): string[] {
   return sink.responses().map((response) => {
     const { fromRevision: from, toRevision: to, events, more, errorReason, coalesced } = response;

@@ -53,7 +53,7 @@ export class ModelMember {
     this.hub.applied({ events, revision: this.revision });
   }
 
-  /** It gets everything by a snapshot of the state. */
+  /** Installs a snapshot of the state. */
   install(files: StateFiles): void {
     this.#untold = [];
     this.state = files.load(this.#model.bounds);
@@ -129,7 +129,7 @@ export class ModelClient {
     if (credit > 0) this.stream.drained();
   }
 
-  /** It has read everything. */
+  /** Call after the client has read everything. */
   assertAtEnd(): void {
     strictEqual(this.stream.backlogBytes, 0);
     strictEqual(this.stream.watches, this.followers.size);
@@ -140,7 +140,7 @@ export class ModelClient {
   }
 }
 
-/** Nothing is left when everybody is gone. */
+/** Asserts that nothing is leaked after all clients have left. */
 export function assertIdle(member: ModelMember, cacheBytesMax: number): void {
   const { streams, watches, backlogBytes, changedKeysBytes, behind, snapshotBytes } = member.hub.counts();
   deepStrictEqual([streams, watches, backlogBytes, changedKeysBytes, behind], [0, 0, 0, 0, 0]);

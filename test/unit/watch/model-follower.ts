@@ -13,21 +13,21 @@ type Response = rollcall.v1.WatchResponse;
 type Event = rollcall.v1.IWatchEvent;
 
 const causeNumbers = { deregistered: 1, 'lease-expired': 2, 'lease-revoked': 3 } as const;
-/** Whole sets are compared at every so many plain batches, and after all others. */
+/** Whole sets are compared after this many plain batches, and after every batch of another kind. */
 const compareEvery = 20;
 
 export interface FollowedWatch {
   readonly spec: WatchSpec;
   readonly filter: InstanceFilter;
-  /** Of the member that is watched. */
+  /** The state of the watched member. */
   readonly state: () => Registry;
   readonly memberId: string;
 }
 
 /**
- * Does what a client does with the responses of one watch, and compares each step with the model: batches join up
- * without gap or repeat; plain ones say exactly what changed for the filter, revision by revision; coalesced ones name
- * each instance once; and what is held after each is what is there at its `to`.
+ * Applies one watch's responses like a client, and checks each against the model. Batches must have no gaps or
+ * overlaps. Plain ones list exactly the matching changes, coalesced ones name each instance once, and after each the
+ * client's set equals the state at its `to`.
  */
 export class ModelFollower {
   readonly watch: FollowedWatch;
@@ -36,10 +36,10 @@ export class ModelFollower {
   readonly set: Map<string, string>;
   to: number;
   ended: Response | undefined;
-  /** Revisions that hold more than what may wait for one stream: they may have to be skipped by a reset. */
+  /** Whether a revision in the range exceeds a stream's backlog limit, which may force a reset. */
   readonly largeRevisions: (from: number, to: number) => boolean;
   readonly #model: ChangeModel;
-  /** Everything that is there at `to`, matched or not: the model's. */
+  /** All instances of the model at `to`, matching or not. */
   readonly #all: Map<string, Uint8Array>;
   #allTo: number;
   #batches = 0;
@@ -136,7 +136,7 @@ export class ModelFollower {
     else this.set.delete(key);
   }
 
-  /** Not where the changes are still to be had from the member. */
+  /** A reset is not allowed while the member still has the changes. */
   #assertResetAllowed(from: number): void {
     const { historyFloor, position } = this.watch.state();
     ok(
@@ -145,7 +145,7 @@ export class ModelFollower {
     );
   }
 
-  /** Brings what is there to `to`; returns what the filter sees of the changes. */
+  /** Advances the model to `to`, and returns the changes that the filter sees. */
   #advance(to: number): string[] {
     const last = this.#allTo;
     this.#allTo = to;

@@ -27,7 +27,7 @@ function change(h: Harness, changes: number, instances: number, service = 'api')
 }
 
 describe('a slow watcher', () => {
-  it('has deltas that wait up to the backlog, and then its position only', () => {
+  it('has deltas queued up to the backlog limit, and then keeps only its position', () => {
     const h = new Harness({ ...small });
     const { sink, stream } = stalled(h);
     const fast = new TestSink();
@@ -59,7 +59,7 @@ describe('a slow watcher', () => {
     expect(transcript(sink).at(-1)).toBe(`delta ${revision}-${revision + 1} 1`);
   });
 
-  it('is told each instance once, as it is now: present, or gone without a reason', () => {
+  it('receives each instance once in its current state, and removals without a reason', () => {
     const h = new Harness(small);
     h.fill('api', 3);
     const { sink, stream } = stalled(h);
@@ -78,7 +78,7 @@ describe('a slow watcher', () => {
     ]);
   });
 
-  it('that missed little is told it change by change', () => {
+  it('receives individual changes if it missed only a few', () => {
     const h = new Harness({ ...small, plainCatchUpBytesMax: 100_000 });
     const { sink, stream } = stalled(h);
     change(h, 50, 2);
@@ -87,7 +87,7 @@ describe('a slow watcher', () => {
     expect(transcript(sink).slice(1)).toEqual(['delta 0-50 50']);
   });
 
-  it('is told so although the history has forgotten what it missed', () => {
+  it('receives coalesced changes even if the history was trimmed', () => {
     const h = new Harness({ ...small, plainCatchUpBytesMax: 100_000 }, 5);
     const { sink, stream } = stalled(h);
     change(h, 50, 2);
@@ -95,7 +95,7 @@ describe('a slow watcher', () => {
     expect(transcript(sink).slice(1)).toEqual(['coalesced 0-50 2']);
   });
 
-  it('gets the rest of a batch that was begun, and then what comes behind it', () => {
+  it('receives the rest of a partly sent batch before later changes', () => {
     const h = new Harness({ ...small, backlogBytesMax: 4_000, partBytesMax: 1_200 });
     const granted = h.driver.apply({ kind: 'grant-lease', ttlMs: 10_000 });
     const leaseId = granted.kind === 'lease-granted' ? granted.leaseId : 0;
@@ -118,7 +118,7 @@ describe('a slow watcher', () => {
     expect(eventsOf(sink).length).toBe(32);
   });
 
-  it('of a namespace or of a prefix is told what it covers', () => {
+  it('of a namespace or prefix receives the changes in its scope', () => {
     const h = new Harness(small);
     const all = stalled(h, { service: '' });
     const some = stalled(h, { service: '', servicePrefix: 'ap' });
@@ -132,7 +132,7 @@ describe('a slow watcher', () => {
     expect(eventsOf(some.sink).every((line) => line.includes(' put api/'))).toBe(true);
   });
 
-  it('whose resume point is forgotten meanwhile gets a reset, with `once` then the end', () => {
+  it('gets a reset if its resume point is trimmed, and then ends with `once`', () => {
     const h = new Harness({ ...small, catchUpPartBytesMax: 1_024, backlogBytesMax: 20_000 }, 40);
     h.fill('api', 60);
     const sink = new TestSink();
@@ -149,7 +149,7 @@ describe('a slow watcher', () => {
 });
 
 describe('coalesced changes', () => {
-  it('are of exactly one revision, though they are made over several turns and changes go on', () => {
+  it('show exactly one revision, although built over several turns amid changes', () => {
     const h = new Harness({ ...small, turnWorkBytesMax: 4_096, catchUpPartBytesMax: 2_048 });
     h.fill('api', 200);
     const { sink, stream } = stalled(h);
@@ -176,7 +176,7 @@ describe('coalesced changes', () => {
     for (const { length } of sink.sent) expect(length).toBeLessThanOrEqual(2_048);
   });
 
-  it('are made once for slow watchers that stand at different revisions, who are sent what they lack', () => {
+  it('are shared by watchers at different revisions, each receiving only what it lacks', () => {
     const h = new Harness({ ...small, catchUpPartBytesMax: 1_024 });
     h.fill('api', 40);
     const readers = [stalled(h)];
@@ -203,7 +203,7 @@ describe('coalesced changes', () => {
     expect(transcript(readers[1]?.sink ?? new TestSink()).at(-1)).toMatch(/^coalesced 44-80 \d+$/);
   });
 
-  it('are sent again for a while to whoever comes, who then goes on with what changed since', () => {
+  it('are reused for a while by later readers, which then get newer changes', () => {
     const h = new Harness({ ...small, changesReuseMs: 100 });
     const readers = Array.from({ length: 3 }, () => stalled(h));
     change(h, 40, 4);
@@ -220,7 +220,7 @@ describe('coalesced changes', () => {
     expect(read(2)).toEqual(['coalesced 0-42 4']);
   });
 
-  it('are sent again for longer where the room for more of them grows short', () => {
+  it('are reused for longer under memory pressure', () => {
     const bounds = { ...small, changesReuseMs: 100, catchUpPartBytesMax: 1_024, snapshotBytesMax: 24_000 };
     const h = new Harness(bounds);
     const [holder, other] = [stalled(h), stalled(h)];
@@ -237,7 +237,7 @@ describe('coalesced changes', () => {
     expect(lines.at(-1)).toBe('delta 120-121 1');
   });
 
-  it('are held no longer than that when nobody is sent them', () => {
+  it('are dropped after the reuse period if they have no readers', () => {
     const h = new Harness({ ...small, changesReuseMs: 100 });
     const { sink, stream } = stalled(h);
     change(h, 40, 4);
@@ -248,7 +248,7 @@ describe('coalesced changes', () => {
     expect(h.hub.counts().snapshotBytes).toBe(0);
   });
 
-  it('wait until the hub was told what is applied', () => {
+  it('wait until the hub has processed the applied changes', () => {
     const h = new Harness(small, 20);
     const { sink, stream } = stalled(h);
     change(h, 40, 4);
@@ -260,7 +260,7 @@ describe('coalesced changes', () => {
     expect(transcript(sink).slice(1)).toEqual(['coalesced 0-41 5']);
   });
 
-  it('begin anew when the state is replaced, by its history or by a reset', () => {
+  it('restart from the history or with a reset when the state is replaced', () => {
     const h = new Harness({ ...small, turnWorkBytesMax: 4_096 }, 1);
     h.fill('api', 200);
     const { sink, stream } = stalled(h);
@@ -274,7 +274,7 @@ describe('coalesced changes', () => {
     expect(h.hub.counts()).toMatchObject({ behind: 0, changedKeysBytes: 0 });
   });
 
-  it('that find no room end the watch', () => {
+  it('end the watch if they exceed the memory limit', () => {
     const h = new Harness({ ...small, snapshotBytesMax: 9_000, catchUpPartBytesMax: 1_024 });
     const { sink, stream } = stalled(h);
     change(h, 200, 100);
@@ -284,8 +284,8 @@ describe('coalesced changes', () => {
   });
 });
 
-describe('what slow watchers cost', () => {
-  it('is the same for one and for many of a service', () => {
+describe('memory use of slow watchers', () => {
+  it('is the same for one or many watchers of a service', () => {
     const bytes = [1, 50].map((count) => {
       const h = new Harness(small);
       for (let i = 0; i < count; i++) stalled(h, { watchId: i + 1 });
@@ -297,7 +297,7 @@ describe('what slow watchers cost', () => {
     expect(bytes[0]).toBe(bytes[1]);
   });
 
-  it('is bounded over all services: beyond, what was changed most has its watchers reset', () => {
+  it('is limited across services by resetting the watchers of the most changed one', () => {
     const h = new Harness({ ...small, changedKeysBytesMax: 10_000, plainCatchUpBytesMax: 100 }, 10);
     const [few, many] = [stalled(h, { service: 'few' }), stalled(h, { service: 'many' })];
     change(h, 20, 5, 'few');
@@ -316,7 +316,7 @@ describe('what slow watchers cost', () => {
     expect(h.hub.counts().resets).toBe(1);
   });
 
-  it('is bounded for what waits in all streams together', () => {
+  it('is limited for the backlogs of all streams together', () => {
     expect(watchBounds.backlogsBytesMax).toBe(64 * 1024 * 1024);
     const h = new Harness({ backlogsBytesMax: 2_000 });
     const readers = ['a', 'b', 'c'].map((service) => stalled(h, { service }));
@@ -327,7 +327,7 @@ describe('what slow watchers cost', () => {
     for (const { sink } of readers) expect(eventsOf(sink).length).toBe(30);
   });
 
-  it('is nothing when they have read, or are gone', () => {
+  it('drops to zero once they have caught up or left', () => {
     const h = new Harness(small);
     const readers = Array.from({ length: 4 }, () => stalled(h));
     change(h, 5, 5);
@@ -337,7 +337,7 @@ describe('what slow watchers cost', () => {
     expect(h.hub.counts()).toMatchObject({ changedKeysBytes: 0, behind: 0, backlogBytes: 0 });
   });
 
-  it('is part of a large snapshot too: what changes while it is read is not forgotten by then', () => {
+  it('includes the changes made while a large snapshot is being read', () => {
     const h = new Harness({ catchUpPartBytesMax: 2_048 }, 10);
     h.fill('api', 100, 50);
     const { sink, stream } = stalled(h);

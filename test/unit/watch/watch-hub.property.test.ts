@@ -1,5 +1,5 @@
 // Random changes, filters, slow readers, cancels, resumes on other members, restarts and installed snapshots; every
-// watch is followed as a client would, and each batch compared with a second version that keeps every change.
+// watch is followed as a client would, and each batch compared with a reference model that keeps every change.
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { afterAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -41,7 +41,7 @@ const bounds = {
   snapshotCacheBytesMax: 12 * 1024,
   watchesPerStreamMax,
 };
-/** Bounds of all streams together, so small that they are reached in some of the runs. */
+/** Hub-wide limits, small enough to be reached in some runs. */
 const tightBounds = [{}, { changedKeysBytesMax: 4 * 1024 }, { backlogsBytesMax: 6 * 1024 }] as const;
 
 class Scenario {
@@ -109,7 +109,7 @@ class Scenario {
     }
   }
 
-  /** Members apply at their own pace, and their hubs are told at times later. */
+  /** Members apply at their own pace, and sometimes notify their hubs late. */
   #applySome(): void {
     for (const member of this.#members) {
       if (this.#below(3) === 0) continue;
@@ -228,7 +228,7 @@ class Scenario {
     client.stream.ack(watchId, this.#below(2) === 0 ? to : this.#below(to + 1));
   }
 
-  /** As a client does whose connection broke: what it stands at is good on every member that is so far. */
+  /** Resumes like a disconnected client, whose revision is valid on any member that has reached it. */
   #resumeElsewhere(client: ModelClient): void {
     this.#close(client);
     const next = new ModelClient(this.#pick(this.#members));
@@ -255,7 +255,7 @@ class Scenario {
     }
   }
 
-  /** A member that is behind gets the state as it is. */
+  /** Installs the current state on a lagging member. */
   #install(member: ModelMember): void {
     this.#files.flush(this.model.state);
     member.install(this.#files.copy());
@@ -272,7 +272,7 @@ class Scenario {
     this.seen.set(what, (this.seen.get(what) ?? 0) + times);
   }
 
-  /** Everybody reads everything: each watch must then hold what is there now. */
+  /** Drains all streams. Each watch must then match the current state. */
   #settle(): void {
     for (const member of this.#members) {
       member.apply(Infinity);
@@ -285,7 +285,7 @@ class Scenario {
   }
 }
 
-describe('watch hubs against a second version', () => {
+describe('watch hubs against a reference model', () => {
   const totals = new Map<string, number>();
 
   for (let seed = 1; seed <= seeds; seed++) {
@@ -297,7 +297,7 @@ describe('watch hubs against a second version', () => {
     });
   }
 
-  it('have met every kind of batch and event often', () => {
+  it('have covered every kind of batch and event often', () => {
     const wanted = ['snapshot', 'delta', 'coalesced', 'reset', 'progress', 'ended', 'parts', 'resumed elsewhere'];
     expect(wanted.filter((what) => (totals.get(what) ?? 0) < 40)).toEqual([]);
     for (const what of ['restarts', 'installs']) expect(totals.get(what) ?? 0).toBeGreaterThan(3);

@@ -7,8 +7,8 @@ import { TestSink } from './follower.ts';
 import { Harness, reasonOf, transcript } from './hub-harness.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 
-describe('what a watch is sent', () => {
-  it('begins with a snapshot and goes on with deltas that skip what does not concern it', () => {
+describe('a watch', () => {
+  it('begins with a snapshot and continues with deltas that skip unrelated changes', () => {
     const h = new Harness();
     h.fill('api', 2);
     const sink = new TestSink();
@@ -23,7 +23,7 @@ describe('what a watch is sent', () => {
     expect(transcript(sink)).toEqual(['snapshot 0-2 2', 'delta 2-7 1', 'delta 7-8 1']);
   });
 
-  it('has an empty snapshot where nothing is there', () => {
+  it('gets an empty snapshot if there are no instances', () => {
     const h = new Harness();
     const sink = new TestSink();
     h.watch(h.hub.open(sink), { service: 'nobody' });
@@ -42,7 +42,7 @@ describe('what a watch is sent', () => {
     expect([stream.watches, stream.endings, emptied]).toEqual([0, 0, 1]);
   });
 
-  it('says how fresh it is: only the first snapshot behind a barrier is linearizable', () => {
+  it('reports freshness: only the first snapshot after a read barrier is linearizable', () => {
     const h = new Harness();
     h.fill('api', 1);
     const sink = new TestSink();
@@ -56,7 +56,7 @@ describe('what a watch is sent', () => {
     expect(headers).toEqual(['1 0 0', '1 1 3', '2 1 42', '2 1 42']);
   });
 
-  it('does not show twice what the snapshot has when the state is ahead of the turns', () => {
+  it('does not repeat changes from its snapshot when the state is ahead of the hub', () => {
     const h = new Harness();
     h.fill('api', 1);
     h.driver.register('api', 'early');
@@ -67,7 +67,7 @@ describe('what a watch is sent', () => {
     expect(transcript(sink)).toEqual(['snapshot 0-2 2', 'delta 2-3 1']);
   });
 
-  it('resumes exactly out of the history, and with a reset where that does not reach back', () => {
+  it('resumes from the history, or with a reset if that is too short', () => {
     const h = new Harness({}, 2);
     h.fill('api', 5);
     const sink = new TestSink();
@@ -101,7 +101,7 @@ describe('what a watch is sent', () => {
     for (const { length } of sink.sent) expect(length).toBeLessThanOrEqual(4_096);
   });
 
-  it('ends with once behind the last part of its snapshot, whatever has changed since', () => {
+  it('with `once` ends after the last part of its snapshot, despite later changes', () => {
     const h = new Harness({ partBytesMax: 4_096 });
     h.fill('api', 100, 50);
     const sink = new TestSink();
@@ -140,7 +140,7 @@ describe('what a watch is sent', () => {
     expect(sink.responses().flatMap(({ events }) => events).length).toBe(60);
   });
 
-  it('resets on another state that does not know what was missed, and only then', () => {
+  it('is reset after a state replacement only if the new history lacks the missed changes', () => {
     const h = new Harness({}, 1);
     h.fill('api', 3);
     const sink = new TestSink();
@@ -155,7 +155,7 @@ describe('what a watch is sent', () => {
     expect(transcript(sink).slice(1)).toEqual(['reset 0-5 5']);
   });
 
-  it('ends all watches of a wrong state, tells nothing more out of it, and goes on with the right one', () => {
+  it('ends when the state has diverged, and can start again once it is replaced', () => {
     const h = new Harness();
     h.fill('api', 3);
     const sink = new TestSink();
@@ -175,7 +175,7 @@ describe('what a watch is sent', () => {
     expect(transcript(sink).slice(2)).toEqual(['snapshot 0-4 4', 'delta 4-5 1']);
   });
 
-  it('ends watches by cancel, by an error, and when the member stops', () => {
+  it('ends on cancel, on an error, and when the member stops', () => {
     const h = new Harness();
     const sink = new TestSink();
     const stream = h.hub.open(sink);
@@ -233,7 +233,7 @@ describe('work that is shared', () => {
 });
 
 describe('progress marks', () => {
-  it('come when nothing was sent for the interval, with the age', () => {
+  it('are sent after an idle interval, with the data age', () => {
     const h = new Harness();
     const sink = new TestSink();
     h.watch(h.hub.open(sink), { progressIntervalMs: 200 });
@@ -264,7 +264,7 @@ describe('progress marks', () => {
     expect(h.clock.pendingCount).toBe(before);
   });
 
-  it('are spread over ticks where they are many', () => {
+  it('are spread over several ticks if there are many', () => {
     const h = new Harness();
     const sinks = Array.from({ length: 5 }, () => new TestSink());
     for (const sink of sinks) {
@@ -283,8 +283,8 @@ describe('progress marks', () => {
   });
 });
 
-describe('bounds of a stream', () => {
-  it('takes 1,000 watches and refuses one more', () => {
+describe('stream limits', () => {
+  it('accepts 1,000 watches and rejects one more', () => {
     const h = new Harness();
     const stream = h.hub.open(new TestSink());
     const max = watchBounds.watchesPerStreamMax;
@@ -297,7 +297,7 @@ describe('bounds of a stream', () => {
     expect(stream.watches).toBe(max);
   });
 
-  it('refuses an id in use and a resume point that is not applied', () => {
+  it('rejects an id in use and a resume point that is not applied', () => {
     const h = new Harness();
     const stream = h.hub.open(new TestSink());
     h.watch(stream);
@@ -306,7 +306,7 @@ describe('bounds of a stream', () => {
     expect(stream.watches).toBe(1);
   });
 
-  it('keeps a bounded number of ends that nobody reads', () => {
+  it('limits the number of unread ENDED batches', () => {
     const h = new Harness({ watchesPerStreamMax: 3, endingsPerStreamMax: 5 });
     const sink = new TestSink();
     sink.credit = 1;
@@ -325,7 +325,7 @@ describe('bounds of a stream', () => {
   });
 });
 
-describe('bounds of snapshots', () => {
+describe('snapshot limits', () => {
   const bounds = {
     catchUpPartBytesMax: 4_096,
     snapshotBytesMax: 40_000,
@@ -343,7 +343,7 @@ describe('bounds of snapshots', () => {
     return { sink, stream };
   }
 
-  it('holds no more than its bytes: who has no room is told so, and what is not read is given up', () => {
+  it('stays within its memory limit by rejecting new readers and evicting stalled ones', () => {
     const h = new Harness(bounds);
     for (const service of ['a', 'b', 'c']) h.fill(service, 100, 60);
     const first = stuck(h, 'a');
@@ -355,7 +355,7 @@ describe('bounds of snapshots', () => {
     h.clock.advance(1_000);
     const fourth = stuck(h, 'c');
     expect(transcript(fourth.sink)).toEqual([expect.stringMatching(/^snapshot 0-300 \d+\+$/)]);
-    // The first two had not read for a second; one of them gave room, and learns it when it reads.
+    // The first two stalled for a second. One was evicted, and finds out when it reads.
     for (const { sink, stream } of [first, second]) {
       sink.credit = Infinity;
       stream.drained();
@@ -366,7 +366,7 @@ describe('bounds of snapshots', () => {
     expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(bounds.snapshotBytesMax);
   });
 
-  it('gives everything back when the readers are gone', () => {
+  it('frees all memory when the readers are gone', () => {
     const h = new Harness(bounds);
     h.fill('a', 100, 60);
     const readers = [stuck(h, 'a'), stuck(h, 'a')];

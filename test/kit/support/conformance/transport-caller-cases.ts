@@ -3,14 +3,14 @@ import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
 
-/** The cases of a Transport that have to do with members that this one's log does not name, or names elsewhere. */
+/** Transport tests for members that are missing from the local log, or have another address there. */
 export function callerCases(bench: Bench): void {
   strangerCases(bench);
   movedCases(bench);
 }
 
 function strangerCases(bench: Bench): void {
-  it('hears a member that it was not told of, and answers where that one listens', async () => {
+  it('accepts an unknown member and responds at its advertised address', async () => {
     const [a, d] = [await bench.member('a'), await bench.member('d')];
     a.join([]);
     d.join([a], located(d));
@@ -20,7 +20,7 @@ function strangerCases(bench: Bench): void {
     expect([a.unreachable, d.unreachable, d.removed]).toEqual([[], [], []]);
   });
 
-  it('takes it for a peer once it is told, and nothing is reset', async () => {
+  it('turns an unknown member into a peer without resetting streams', async () => {
     const [a, d] = [await bench.member('a'), await bench.member('d')];
     a.join([]);
     d.join([a], located(d));
@@ -36,7 +36,7 @@ function strangerCases(bench: Bench): void {
     expect(a.isConnected(d)).toBe(false);
   });
 
-  it('lets go of it when it goes, and tells it when it was removed', async () => {
+  it('drops an unknown member that leaves, and notifies one that was removed', async () => {
     const [a, d] = [await bench.member('a'), await bench.member('d')];
     a.join([]);
     d.join([a], located(d));
@@ -52,7 +52,7 @@ function strangerCases(bench: Bench): void {
     expect(a.ended).toEqual([{ peer: 'e', boot: 1 }]);
   });
 
-  it('hears no more of them than it may, and another once one has gone', async () => {
+  it('limits unknown members, and accepts another once one has left', async () => {
     const a = await bench.member('a', { limits: { callersMax: 2 } });
     a.join([]);
     const [d, e, f] = [await bench.member('d'), await bench.member('e'), await bench.member('f')];
@@ -69,7 +69,7 @@ function strangerCases(bench: Bench): void {
 }
 
 function movedCases(bench: Bench): void {
-  it('finds a peer that has moved, by its own word', async () => {
+  it('finds a moved peer at its advertised address', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), address: bench.twin.address('nobody', 1) }]);
     b.join([a], located(b));
@@ -80,7 +80,7 @@ function movedCases(bench: Bench): void {
     expect(await settle(bench, a.probe(b))).toBe('open');
   });
 
-  it('goes on trying where it was told that a peer is, whatever that one says', async () => {
+  it("keeps trying a peer's configured address, whatever the peer advertises", async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     b.join([a], { peerAddress: bench.twin.address('nobody', 1) });
     a.join([b]);
@@ -94,7 +94,7 @@ function movedCases(bench: Bench): void {
   });
 }
 
-/** It knows where it listens, and says so. */
+/** An identity that advertises the member's address. */
 function located(member: Member): Partial<LocalIdentity> {
   return { peerAddress: member.address };
 }

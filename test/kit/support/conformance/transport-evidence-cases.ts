@@ -3,7 +3,7 @@ import type { ProbeResult } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
 
-/** The cases of a Transport that have to do with evidence that a peer is gone. */
+/** Transport tests for evidence that a peer is down. */
 export function evidenceCases(bench: Bench): void {
   endedCases(bench);
   notEndedCases(bench);
@@ -16,7 +16,7 @@ function probe(bench: Bench, from: Member, to: Member): Promise<ProbeResult> {
 }
 
 function endedCases(bench: Bench): void {
-  it('tells once that the streams of a peer have ended when it dies, and again when its next start does', async () => {
+  it('reports ended streams once each time a peer dies', async () => {
     // However slow this process is to read the two sockets.
     const [a, b] = await bench.pair({ limits: { sameEndMsMax: 10_000 } }, { boot: 8 });
     await bench.twin.kill(b.transport);
@@ -37,12 +37,12 @@ function endedCases(bench: Bench): void {
     ]);
   });
 
-  it('tells it of either direction alone', async () => {
+  it('reports an ended stream in either direction alone', async () => {
     const [a, b] = [await bench.member('a', { boot: 3 }), await bench.member('b', { boot: 4 })];
     const nowhere = (peer: Member): ReturnType<typeof peerOf> => {
       return { ...peerOf(peer), address: bench.twin.address('nobody', 1) };
     };
-    // Only a dials: b hears from it, and a speaks to it.
+    // Only a dials, so the only stream is from a to b.
     b.transport.setIdentity(identityOf(b), [nowhere(a)]);
     a.join([b]);
     await bench.twin.until('a connected', () => a.isConnected(b));
@@ -57,7 +57,7 @@ function endedCases(bench: Bench): void {
     expect(next.ended).toEqual([{ peer: 'b', boot: 4 }]);
   });
 
-  it('tells it of a peer that stops in order, which nobody finds there any more', async () => {
+  it('reports a graceful shutdown, after which probes are refused', async () => {
     const [a, b] = await bench.pair({ limits: { sameEndMsMax: 10_000 } });
     const stopped = settle(bench, b.transport.stop(100));
     await bench.twin.until('a told', () => a.ended.length > 0);
@@ -69,14 +69,14 @@ function endedCases(bench: Bench): void {
 }
 
 function notEndedCases(bench: Bench): void {
-  it('does not tell it of attempts that fail', async () => {
+  it('does not report failed connection attempts as ended streams', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     a.join([b]);
     await bench.twin.until('refused a few times', () => (b.transport.refusals().get('not-ready') ?? 0) > 2);
     expect(a.ended).toEqual([]);
   });
 
-  it('does not tell it of what this member ends itself', async () => {
+  it('does not report streams that this member ends itself', async () => {
     const [a, b] = await bench.pair();
     a.peers([]);
     await bench.twin.until('b told', () => b.ended.length > 0);
@@ -91,7 +91,7 @@ function notEndedCases(bench: Bench): void {
 }
 
 function probeCases(bench: Bench): void {
-  it('finds a live peer open, also one that it may not speak to', async () => {
+  it('probes a live peer as open, even one that it may not talk to', async () => {
     const [a, b] = await bench.pair();
     expect(await probe(bench, a, b)).toBe('open');
     b.peers([], ['a']);
@@ -102,14 +102,14 @@ function probeCases(bench: Bench): void {
     ]);
   });
 
-  it('finds a port where nobody listens refused', async () => {
+  it('probes a closed port as refused', async () => {
     const [a] = await bench.pair();
     const absent = { memberId: 'c', address: bench.twin.address('nobody', 1), directoryId: '' };
     a.peers([absent]);
     expect(await settle(bench, a.transport.probe('c'))).toBe('refused');
   });
 
-  it('asks where the peer is now', async () => {
+  it("probes the peer's current address", async () => {
     const [a, b] = await bench.pair();
     const before = a.probe(b);
     a.peers([{ ...peerOf(b), address: bench.twin.address('nobody', 1) }]);
@@ -119,7 +119,7 @@ function probeCases(bench: Bench): void {
 }
 
 function probeEdgeCases(bench: Bench): void {
-  it('is silent on whom it does not know, and once it is stopping; a probe under way ends with the stop', async () => {
+  it('probes as silent for an unknown peer or while stopping, and ends in-flight probes on stop', async () => {
     const [a, b] = await bench.pair();
     expect(await settle(bench, a.transport.probe('x'))).toBe('silent');
     const under = a.probe(b);

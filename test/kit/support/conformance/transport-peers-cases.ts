@@ -4,7 +4,7 @@ import type { PeerAddress } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
 
-/** The cases of a Transport that have to do with peers that change while it runs. */
+/** Transport tests for peer changes at runtime. */
 export function peersCases(bench: Bench, isCertified: boolean): void {
   comeCases(bench);
   goCases(bench);
@@ -19,7 +19,7 @@ function refusedAs(member: Member, reason: RefusalReason): number {
   return member.transport.refusals().get(reason) ?? 0;
 }
 
-/** a and b, connected; b told as `wrong` says. */
+/** Two members, where a knows b by the record that `wrong` returns. */
 async function knowing(bench: Bench, wrong: (b: Member) => PeerAddress): Promise<[Member, Member]> {
   const [a, b] = [await bench.member('a'), await bench.member('b')];
   a.transport.setIdentity(identityOf(a), [wrong(b)]);
@@ -28,7 +28,7 @@ async function knowing(bench: Bench, wrong: (b: Member) => PeerAddress): Promise
 }
 
 function comeCases(bench: Bench): void {
-  it('dials a new peer and lets it in, and the others do not notice', async () => {
+  it('dials and accepts a new peer without disturbing the others', async () => {
     const [a, b] = await bench.pair();
     const c = await bench.member('c');
     c.join([a, b]);
@@ -44,7 +44,7 @@ function comeCases(bench: Bench): void {
     expect([a.connected.sort(), a.unreachable, a.ended, c.removed]).toEqual([['b', 'c'], [], [], []]);
   });
 
-  it('takes the same peers again and again, and nothing is reset', async () => {
+  it('resets nothing when the same peers are set repeatedly', async () => {
     const [a, b] = await bench.pair();
     for (let round = 1; round <= 20; round += 1) {
       a.beat(b, round);
@@ -59,7 +59,7 @@ function comeCases(bench: Bench): void {
 }
 
 function goCases(bench: Bench): void {
-  it('ends the streams of a peer that is gone, with what waits for it, and tells nothing of it any more', async () => {
+  it('drops the streams and queue of a former peer, and reports no more events for it', async () => {
     const [a, b] = await bench.pair();
     a.beat(b, 1);
     await bench.twin.until('the first', () => b.rounds(a).length === 1);
@@ -71,7 +71,7 @@ function goCases(bench: Bench): void {
     await bench.twin.pass(100);
     expect([b.rounds(a), b.forwardedIds(a), a.rounds(b)]).toEqual([[1], [], []]);
     expect([a.unreachable, a.ended, b.removed, b.connected]).toEqual([[], [], [], ['a']]);
-    // It may come back: a membership is undone.
+    // It may return if the membership change is rolled back.
     a.peers([peerOf(b)]);
     await bench.connected(a, b);
     a.beat(b, 5);
@@ -79,7 +79,7 @@ function goCases(bench: Bench): void {
     expect(b.rounds(a)).toEqual([1, 5]);
   });
 
-  it('gives up a snapshot that is on its way to a peer that is gone', async () => {
+  it('aborts an in-flight snapshot to a former peer', async () => {
     const onSnapshot = async (incoming: { readonly body: AsyncIterable<Uint8Array> }): Promise<number> => {
       for await (const part of incoming.body) expect(part.length).toBeGreaterThan(0);
       return 1;
@@ -104,7 +104,7 @@ function goCases(bench: Bench): void {
     expect(a.unreachable).toEqual([]);
   });
 
-  it('remembers what it has heard of a peer that was none for a while', async () => {
+  it('remembers the boot number of a peer that was temporarily dropped', async () => {
     const [a, b] = await bench.pair({}, { boot: 5 });
     a.peers([]);
     await bench.twin.kill(b.transport);
@@ -117,7 +117,7 @@ function goCases(bench: Bench): void {
 }
 
 function removedCases(bench: Bench): void {
-  it('tells a member that it was removed for good, once, whoever says it, and goes on refusing it', async () => {
+  it('notifies a removed member once, whichever peer reports it, and keeps rejecting it', async () => {
     const [a, b, c] = [await bench.member('a'), await bench.member('b'), await bench.member('c')];
     a.join([b, c]);
     b.join([a, c]);
@@ -139,7 +139,7 @@ function removedCases(bench: Bench): void {
     expect([a.unreachable, a.ended, a.isConnected(b), b.isConnected(a)]).toEqual([[], [], true, true]);
   });
 
-  it('tells it to a later start of the member, which was away meanwhile', async () => {
+  it('notifies a member that was removed while down when it restarts', async () => {
     const [a, c] = [await bench.member('a'), await bench.member('c', { boot: 2 })];
     a.join([c]);
     c.join([a]);
@@ -160,7 +160,7 @@ function unbelievedCases(bench: Bench, isCertified: boolean): void {
     ['is another than was meant', () => ({ memberId: 'z' })],
   ];
   const possible = odd.filter(([name]) => name !== 'is another than was meant' || !isCertified);
-  it.each(possible)('does not believe it of a peer that %s', async (_name, change) => {
+  it.each(possible)('ignores a removal notice from a peer that %s', async (_name, change) => {
     const [a, c] = [await bench.member('a'), await bench.member('c')];
     a.transport.setIdentity(identityOf(a), []);
     a.peers([], ['c']);
@@ -171,7 +171,7 @@ function unbelievedCases(bench: Bench, isCertified: boolean): void {
     expect([c.removed, c.unreachable.length]).toEqual([[], 1]);
   });
 
-  it('does not believe it of another cluster, which does not even say it', async () => {
+  it('gets no removal notice from another cluster', async () => {
     const [a, c] = [await bench.member('a'), await bench.member('c')];
     a.transport.setIdentity({ ...identityOf(a), clusterId: 'other' }, []);
     a.peers([], ['c']);
@@ -182,7 +182,7 @@ function unbelievedCases(bench: Bench, isCertified: boolean): void {
 }
 
 function changeCases(bench: Bench): void {
-  it('dials a peer at another address at once, and tells what was lost', async () => {
+  it("dials a peer's new address at once, and reports lost messages", async () => {
     const [a, b] = await bench.pair();
     expect(a.beat(b, 1)).toBe(true);
     a.peers([{ ...peerOf(b), address: bench.twin.address('nobody', 1) }]);
@@ -190,21 +190,21 @@ function changeCases(bench: Bench): void {
     await bench.twin.until('told twice', () => a.unreachable.length === 2);
     expect(a.reasons(b)[0]).toBe('changed: the peer has another address or directory');
     expect([b.rounds(a), a.ended]).toEqual([[], []]);
-    // What comes from it still comes.
+    // Incoming messages still arrive.
     expect(b.beat(a, 3)).toBe(true);
     await bench.twin.until('what b says', () => a.rounds(b).length === 1);
     await bench.twin.pass(700);
     const startMs = bench.twin.clock.monotonicMs();
     a.peers([peerOf(b)]);
     await bench.connected(a, b);
-    // Far below the wait that it had come to.
+    // Far below the backoff that it had reached.
     expect(bench.twin.clock.monotonicMs() - startMs).toBeLessThan(240);
     a.beat(b, 4);
     await bench.twin.until('a batch', () => b.rounds(a).length > 0);
     expect([b.rounds(a), a.unreachable.length]).toEqual([[4], 2]);
   });
 
-  it('ends what comes from another directory than the one that is known now', async () => {
+  it('ends incoming streams that do not match the now known directory id', async () => {
     const [a, b] = await knowing(bench, (one) => ({ ...peerOf(one), directoryId: '' }));
     await bench.connected(a, b);
     // Now it is known, and it is the right one: the stream from it stays.
@@ -220,14 +220,14 @@ function changeCases(bench: Bench): void {
 }
 
 function dialCases(bench: Bench): void {
-  it('forgets an attempt that is under way to a peer that is gone or elsewhere', async () => {
+  it('abandons an in-flight dial to a peer that was dropped or has moved', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     b.join([a]);
     a.join([b]);
     a.peers([]);
     await bench.twin.pass(60);
     expect([a.connected, a.unreachable, a.transport.status()]).toEqual([[], [], []]);
-    // There, gone and back in one turn; then turned twice while it is dialed.
+    // Added, dropped and re-added in one turn; then changed twice during the dial.
     a.peers([peerOf(b)]);
     a.peers([]);
     a.peers([peerOf(b)]);
@@ -237,19 +237,19 @@ function dialCases(bench: Bench): void {
     expect([a.connected, a.unreachable, a.ended]).toEqual([['b'], [], []]);
   });
 
-  it('lets its owner change the peers while it tells of one', async () => {
+  it('allows changing the peers from within a callback', async () => {
     const [a, b] = await bench.pair();
     a.onEnded = () => a.transport.setPeers([], ['b']);
     await bench.twin.kill(b.transport);
     await bench.twin.until('told', () => a.ended.length > 0);
     await bench.twin.pass(50);
-    // Whichever of the two streams ended first: of who is no peer any more nothing is told.
+    // Whichever stream ended first, nothing more is reported for a former peer.
     expect([a.ended.length, a.transport.status(), a.unreachable]).toEqual([1, [], []]);
   });
 }
 
 function edgeCases(bench: Bench): void {
-  it('refuses peers that cannot be, and keeps those it has', async () => {
+  it('rejects an invalid peer list and keeps the current one', async () => {
     const [a, b] = await bench.pair();
     expect(() => a.peers([peerOf(a)])).toThrow('this member among its peers');
     expect(() => a.peers([peerOf(b), peerOf(b)])).toThrow('peer b named twice');
@@ -259,7 +259,7 @@ function edgeCases(bench: Bench): void {
     expect(a.isConnected(b)).toBe(true);
   });
 
-  it('changes nothing any more once it is stopping', async () => {
+  it('ignores peer changes while stopping', async () => {
     const [a, b] = await bench.pair();
     const stopped = a.transport.stop(200);
     a.peers([]);

@@ -17,7 +17,7 @@ async function* pieces(
   }
 }
 
-/** Holds back until it is opened. */
+/** Blocks until it is opened. */
 class Gate {
   open: () => void = () => {};
   readonly opened = new Promise<void>((resolve) => (this.open = resolve));
@@ -29,7 +29,7 @@ async function readAll(incoming: IncomingSnapshot): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-/** The cases of a Transport that have to do with snapshots. */
+/** Transport tests for snapshots. */
 export function snapshotCases(bench: Bench): void {
   const send = (from: Member, to: Member, body: AsyncIterable<Uint8Array>): Promise<number> => {
     return from.transport.sendSnapshot(to.name, 7, base, body);
@@ -45,7 +45,7 @@ export function snapshotCases(bench: Bench): void {
 type Send = (from: Member, to: Member, body: AsyncIterable<Uint8Array>) => Promise<number>;
 
 function arrivalCases(bench: Bench, send: Send): void {
-  it('carries a snapshot whole, and answers with the index of the receiver', async () => {
+  it("transfers a whole snapshot and returns the receiver's index", async () => {
     const seen: { head: Omit<IncomingSnapshot, 'body'>; body: Buffer }[] = [];
     const [a, b] = await bench.pair(
       { boot: 3 },
@@ -63,12 +63,12 @@ function arrivalCases(bench: Bench, send: Send): void {
     // Another one, with nothing in it.
     expect(await settle(bench, send(a, b, pieces(0, 0)))).toBe(45);
     expect(seen[1]?.body.length).toBe(0);
-    // Batches went on meanwhile and go on now.
+    // Batches are unaffected.
     a.beat(b, 1);
     await bench.twin.until('a batch', () => b.rounds(a).length === 1);
   });
 
-  it('is told when the receiver refuses, before it has read a byte or after', async () => {
+  it('reports a rejection by the receiver, before or after it starts reading', async () => {
     let reads = false;
     const [a, b] = await bench.pair(
       {},
@@ -95,7 +95,7 @@ function arrivalCases(bench: Bench, send: Send): void {
 }
 
 function breakCases(bench: Bench, send: Send): void {
-  it('that breaks at its source is thrown away by the receiver; the sender gets its own error back', async () => {
+  it('is discarded by the receiver if its source fails, and the sender gets the original error', async () => {
     const ends: unknown[] = [];
     const begun = new Gate();
     const onSnapshot = async (incoming: IncomingSnapshot): Promise<number> => {
@@ -116,13 +116,13 @@ function breakCases(bench: Bench, send: Send): void {
     await expect(settle(bench, send(a, b, body))).rejects.toThrow(new TypeError('iterator is closed'));
     await bench.twin.until('the receiver told', () => ends.length > 0);
     expect(ends[0]).toBeInstanceOf(Error);
-    // The place is free again.
+    // The transfer slot is free again.
     await expect(settle(bench, send(a, b, pieces(1, 1)))).resolves.toBe(1);
   });
 }
 
 function goneCases(bench: Bench, send: Send): void {
-  it('breaks at both ends when the sender is gone', async () => {
+  it('fails at both ends when the sender is gone', async () => {
     const ends: unknown[] = [];
     let hasBegun = false;
     const [a, b] = await bench.pair(
@@ -151,11 +151,11 @@ function goneCases(bench: Bench, send: Send): void {
     await bench.twin.until('the receiver told', () => ends.length > 0);
     expect(ends[0]).toBeInstanceOf(Error);
     held.open();
-    // A killed process hears nothing; a stopped one hears that it failed.
+    // A killed process sees no error; a stopped one does.
     expect([undefined, 'RollcallError']).toContain(sent instanceof Error ? sent.name : sent);
   });
 
-  it('is told to the sender when the receiver is gone, also while it waits for its own source', async () => {
+  it('fails at the sender when the receiver is gone, even while waiting for the source', async () => {
     const held = new Gate();
     const [a, b] = await bench.pair({}, { onSnapshot: (incoming) => readAll(incoming).then(() => 1) });
     let closed = false;
@@ -178,7 +178,7 @@ function goneCases(bench: Bench, send: Send): void {
 }
 
 function stoppedCases(bench: Bench, send: Send): void {
-  it('is told to the sender when the receiver stops in order, and never comes to an answer', async () => {
+  it('fails at the sender when the receiver stops gracefully without responding', async () => {
     const never = new Gate();
     const onSnapshot = async (incoming: IncomingSnapshot): Promise<number> => {
       await readAll(incoming);
@@ -195,7 +195,7 @@ function stoppedCases(bench: Bench, send: Send): void {
 }
 
 function stallCases(bench: Bench, send: Send): void {
-  it('that stalls is given up by the receiver', async () => {
+  it('times out at the receiver if it stalls', async () => {
     const held = new Gate();
     const limits = { snapshotStallMsMax: 150 };
     const [a, b] = await bench.pair({}, { limits, onSnapshot: (incoming) => readAll(incoming).then(() => 1) });
@@ -207,7 +207,7 @@ function stallCases(bench: Bench, send: Send): void {
     held.open();
   });
 
-  it('that the receiver does not take is given up by the sender', async () => {
+  it('times out at the sender if the receiver does not read', async () => {
     const held = new Gate();
     const onSnapshot = (): Promise<number> => held.opened.then(() => 1);
     const [a, b] = await bench.pair({ limits: { snapshotStallMsMax: 150 } }, { onSnapshot });
@@ -216,7 +216,7 @@ function stallCases(bench: Bench, send: Send): void {
     held.open();
   });
 
-  it('that the receiver does not answer is given up by the sender', async () => {
+  it('times out at the sender if the receiver does not respond', async () => {
     const held = new Gate();
     const onSnapshot = (incoming: IncomingSnapshot): Promise<number> => {
       return readAll(incoming).then(() => held.opened.then(() => 1));
@@ -229,7 +229,7 @@ function stallCases(bench: Bench, send: Send): void {
 }
 
 function boundCases(bench: Bench, send: Send): void {
-  it('does not run ahead of a receiver that is slow', async () => {
+  it('applies backpressure from a slow receiver', async () => {
     const held = new Gate();
     const [a, b] = await bench.pair(
       {},
@@ -253,14 +253,14 @@ function boundCases(bench: Bench, send: Send): void {
       before = taken;
       await bench.twin.pass(300);
     }
-    // 100 pieces are 25 MiB: what is under way is what a stream and the sockets hold.
+    // 100 pieces are 25 MiB. Only as much as the stream and sockets buffer is in flight.
     expect(taken).toBeLessThan(60);
     held.open();
     expect(await sent).toBe(100 * 256 * 1024);
     expect(taken).toBe(100);
   });
 
-  it('goes one at a time to a peer, and one at a time into a member', async () => {
+  it('allows one outgoing transfer per peer, and one incoming per member', async () => {
     const held = new Gate();
     const onSnapshot = async (incoming: IncomingSnapshot): Promise<number> => {
       await readAll(incoming);

@@ -11,8 +11,11 @@ import { callerCases } from './transport-caller-cases.ts';
 import { peersCases } from './transport-peers-cases.ts';
 import { snapshotCases } from './transport-snapshot-cases.ts';
 
-/** What a Transport promises, run against each twin. */
-/** @param isCertified Members have certificates: none can say that it is another. */
+/**
+ * The Transport contract, run against each implementation.
+ *
+ * @param isCertified Members have certificates, so none can impersonate another.
+ */
 export function transportSuite(name: string, makeTwin: () => TransportTwin, isCertified = false): void {
   describe(`transport: ${name}`, () => {
     const bench = new Bench(makeTwin);
@@ -37,7 +40,7 @@ function range(from: number, to: number): number[] {
 }
 
 function connectionCases(bench: Bench): void {
-  it('connects both ways and tells boot and client address of the peer', async () => {
+  it("connects both ways and reports the peer's boot number and client address", async () => {
     const [a, b] = await bench.pair({ boot: 3 }, { boot: 8 });
     expect(a.connected).toEqual(['b']);
     expect([a.transport.bootOf('b'), b.transport.bootOf('a'), a.transport.bootOf('x')]).toEqual([8, 3, 0]);
@@ -49,9 +52,9 @@ function connectionCases(bench: Bench): void {
     expect(status?.lastHeardMs).toBeLessThanOrEqual(bench.twin.clock.monotonicMs());
   });
 
-  it('knows the boot of a peer before it says that it is connected', async () => {
+  it("knows a peer's boot number before reporting it as connected", async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b', { boot: 4 })];
-    // b knows a under an address that leads nowhere: it never speaks, but its answer says who it is.
+    // b has a dead address for a, so it never connects, but its response identifies it.
     const nowhere = { ...peerOf(a), address: bench.twin.address('nobody', 1) };
     b.transport.setIdentity(identityOf(b), [nowhere]);
     a.join([b]);
@@ -59,7 +62,7 @@ function connectionCases(bench: Bench): void {
     expect(a.transport.bootOf('b')).toBe(4);
   });
 
-  it('waits for a peer that is not formed yet, and connects at once when it is', async () => {
+  it('waits for a peer to bootstrap, and then connects at once', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     a.join([b]);
     await bench.twin.until('a told', () => a.unreachable.length > 0);
@@ -67,11 +70,11 @@ function connectionCases(bench: Bench): void {
     await bench.twin.until('another attempt', () => (b.transport.refusals().get('not-ready') ?? 0) > 1);
     b.join([a]);
     await bench.connected(a, b);
-    // Told once, however often it dialed.
+    // Reported once, however often it dialed.
     expect(a.unreachable).toHaveLength(1);
   });
 
-  it('tells that a peer is gone, and connects to its next life', async () => {
+  it('reports a dead peer, and reconnects after its restart', async () => {
     const [a, b] = await bench.pair();
     await bench.twin.kill(b.transport);
     await bench.twin.until('a told', () => a.unreachable.length > 0);
@@ -108,7 +111,7 @@ function sendingCases(bench: Bench): void {
     expect(b.batches.length).toBeLessThan(100);
   });
 
-  it('sends large messages whole, alone where they are above the size of a batch', async () => {
+  it('sends large messages whole, and alone if they exceed the batch size', async () => {
     const [a, b] = await bench.pair();
     const sizes = [10, 300_000, 4 * 1024 * 1024, 0, 700_000, 700_000, 1];
     const hash = '00000000000000ff';
@@ -135,7 +138,7 @@ function sendingCases(bench: Bench): void {
     expect(b.batches.length).toBeGreaterThan(3);
   });
 
-  it('takes nothing for a peer that is unknown or not connected', async () => {
+  it('rejects messages for an unknown or disconnected peer', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     expect(a.transport.send('b', [], [])).toBe(false);
     a.join([b]);
@@ -149,7 +152,7 @@ function sendingCases(bench: Bench): void {
     expect(b.rounds(a)).toEqual([3]);
   });
 
-  it('refuses to send in the name of another', async () => {
+  it('rejects a message with the wrong sender or recipient', async () => {
     const [a] = await bench.pair();
     expect(() => a.transport.send('b', [heartbeat('x', 'b', 1, 1)], [])).toThrow('message from x');
     expect(() => a.transport.send('b', [heartbeat('a', 'c', 1, 1)], [])).toThrow('to c');
@@ -161,7 +164,7 @@ function overflowCases(bench: Bench): void {
   const bytesOf = (id: number, body: Uint8Array): number =>
     encodeItems([], [{ id, answer: false, body }]).reduce((sum, item) => sum + item.bytes, 0);
 
-  it('takes exactly queueBytesMax, then refuses and tells once until the queue has run empty', async () => {
+  it('accepts exactly queueBytesMax, then rejects and reports it once until the queue drains', async () => {
     const queueBytesMax = 10_000;
     const [a, b] = await bench.pair({ limits: { queueBytesMax } });
     const first = new Uint8Array(6_000);
@@ -184,7 +187,7 @@ function overflowCases(bench: Bench): void {
     expect(a.isConnected(b)).toBe(true);
   });
 
-  it('takes exactly queueItemsMax', async () => {
+  it('accepts exactly queueItemsMax', async () => {
     const [a, b] = await bench.pair({ limits: { queueItemsMax: 5 } });
     expect(a.beat(b, 1, 2, 3)).toBe(true);
     expect(a.beat(b, 4, 5, 6)).toBe(false);
@@ -203,11 +206,11 @@ function identityCases(bench: Bench, isCertified: boolean): void {
     ['own-member-id', { memberId: 'b' }],
   ];
   const possible = strangers.filter(([, { memberId }]) => memberId === undefined || !isCertified);
-  it.each(possible)('refuses a caller: %s', async (reason, change) => {
+  it.each(possible)('rejects a caller: %s', async (reason, change) => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     const nowhere = { ...peerOf(a), address: bench.twin.address('nobody', 1) };
     b.transport.setIdentity(identityOf(b), [nowhere]);
-    // Under b's own id a caller knows b by another.
+    // A caller that uses b's id must address b by a different one.
     const target = change.memberId === 'b' ? { ...peerOf(b), memberId: 'z' } : peerOf(b);
     a.transport.setIdentity({ ...identityOf(a), ...change }, [target]);
     await bench.twin.until('a told', () => a.unreachable.length > 0);
@@ -218,7 +221,7 @@ function identityCases(bench: Bench, isCertified: boolean): void {
   });
 
   if (isCertified) return;
-  it('refuses to be another than was meant', async () => {
+  it('rejects a connection addressed to another member', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     b.join([a]);
     // The address of c leads to b.
@@ -230,14 +233,14 @@ function identityCases(bench: Bench, isCertified: boolean): void {
 }
 
 function copyCases(bench: Bench): void {
-  it('refuses an earlier boot than was heard: an old copy of the directory', async () => {
+  it('rejects a lower boot number, which indicates an old copy of the directory', async () => {
     const [a, b] = await bench.pair({}, { boot: 5 });
     await bench.twin.kill(b.transport);
     await bench.twin.until('a told', () => a.unreachable.length > 0);
     const copy = await bench.member('b', { boot: 4, port: b.port });
     copy.join([a]);
     await bench.twin.until('the copy told', () => copy.reasons(a).some((reason) => reason.startsWith('old-copy: ')));
-    // It hears it from both sides: a also says that it knows a later boot, and does not take it for the peer.
+    // Both directions fail: a reports that it knows a later boot, and does not accept the copy as its peer.
     await bench.twin.until('a told of it', () => a.reasons(b).some((reason) => reason.includes('receiver-old-copy')));
     await bench.twin.until('named here too', () =>
       copy.reasons(a).some((reason) => reason.startsWith('receiver-old-copy: ')),
@@ -252,7 +255,7 @@ function copyCases(bench: Bench): void {
     await bench.connected(a, next);
   });
 
-  it('refuses another start with the boot that was heard: a copy of the directory', async () => {
+  it('rejects a second start with the same boot number, which indicates a copied directory', async () => {
     const [a, b] = await bench.pair({}, { boot: 5, startId: 50 });
     await bench.twin.kill(b.transport);
     await bench.twin.until('a told', () => a.unreachable.length > 0);
@@ -275,7 +278,7 @@ function copyCases(bench: Bench): void {
 }
 
 function formCases(bench: Bench): void {
-  it('asks for the form state of an address, before and after there is an identity', async () => {
+  it('queries the bootstrap state of an address, with or without an identity', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     const ask = async (): Promise<unknown> => settle(bench, a.transport.form(b.address, formOf('a'), 1_000));
     expect(await ask()).toEqual({ ...formOf('b'), initialMembers: formOf('a').initialMembers });
@@ -285,7 +288,7 @@ function formCases(bench: Bench): void {
     expect(await ask()).toEqual({ ...formOf('b'), initialMembers: formOf('a').initialMembers });
   });
 
-  it('says UNAVAILABLE where nobody answers', async () => {
+  it('returns UNAVAILABLE if nothing responds', async () => {
     const a = await bench.member('a');
     const asked = settle(bench, a.transport.form(bench.twin.address('nobody', 1), formOf('a'), 300));
     await expect(asked).rejects.toMatchObject({ name: 'RollcallError', code: 'UNAVAILABLE', retryable: true });
@@ -293,7 +296,7 @@ function formCases(bench: Bench): void {
 }
 
 function stopCases(bench: Bench): void {
-  it('sends what is queued before it stops, tells the peers, and takes nothing more', async () => {
+  it('drains its queue on stop, notifies the peers, and accepts nothing more', async () => {
     const [a, b] = await bench.pair();
     a.beat(b, ...range(1, 50));
     const stopped = a.transport.stop(2_000);
@@ -310,7 +313,7 @@ function stopCases(bench: Bench): void {
     expect(a.unreachable).toEqual([]);
   });
 
-  it('stops before it has an identity, and while nobody answers', async () => {
+  it('stops without an identity, and while no peer responds', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     await settle(bench, b.transport.stop(100));
     a.join([b]);

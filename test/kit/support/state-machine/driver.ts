@@ -21,7 +21,7 @@ export interface Stamp {
   readonly elapsedMs?: number;
 }
 
-/** A state with the entries that were applied to it, and what was flushed of it. */
+/** A state with its applied entries and flushed records. */
 export class Driver {
   readonly bounds: StateMachineBounds;
   readonly state: RegistryState;
@@ -34,7 +34,7 @@ export class Driver {
     this.state = new RegistryState(this.bounds);
   }
 
-  /** One entry of these commands. */
+  /** Applies these commands as one entry. */
   applyAll(commands: readonly Command[], stamp: Stamp = {}): ApplyOutcome {
     this.#term = stamp.term ?? this.#term;
     const data = encodeBatch({
@@ -67,7 +67,7 @@ export class Driver {
     return this.store;
   }
 
-  /** One entry of one command. */
+  /** Applies one command as one entry. */
   apply(body: CommandBody, rest: Partial<Command> = {}, stamp: Stamp = {}): ApplyOutcome & { result: CommandResult } {
     const outcome = this.applyAll([command(body, rest)], stamp);
     return { ...outcome, result: must(outcome.results[0], 'result') };
@@ -113,7 +113,7 @@ export function write(
   return { kind: 'write-session', sessionId, attachment, sequence, operations };
 }
 
-/** An explicit start. */
+/** An explicit registration. */
 export function start(id: string, spec: string = `spec of ${id}`): SessionOperation {
   return { kind: 'register', name: nameOf(id), spec: specBytes(spec), restore: false, ownIncarnation: 0 };
 }

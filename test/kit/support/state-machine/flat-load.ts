@@ -7,7 +7,7 @@ import { BlockPacker, unpackRecords } from '../../../../src/core/storage/state/f
 
 type Contents = ReadonlyMap<string, Uint8Array>;
 
-/** What a flat file has of these stored records. */
+/** Packs stored records as the startup cache does. */
 export function joined(contents: Contents, prefix: string = ''): Buffer {
   return packed((packer) => {
     const joiner = new RunJoiner(packer);
