@@ -14,7 +14,7 @@ export interface AuditOptions {
 
 const refusalsEveryMs = 10_000;
 
-/** Writes down who has changed what, and who lacked the right to. The log of the member tells of refusals too. */
+/** Records changes and permission denials in the audit log. Denials also go to the member's log. */
 export class Audit {
   readonly #log: AuditLog | undefined;
   readonly #clock: Clock;
@@ -30,7 +30,7 @@ export class Audit {
     this.#tell = tell;
   }
 
-  /** Once the data directory is there, which may hold the file. */
+  /** Call once the data directory exists, since it may contain the file. */
   open(): void {
     this.#log?.open();
   }
@@ -44,11 +44,11 @@ export class Audit {
     this.#log?.write({ actor, origin, method, outcome, target, message: error.message });
     const held = this.#gate.pass(isEnforced ? 'enforced' : 'trial');
     if (held === undefined) return;
-    const message = isEnforced ? 'refused a call' : 'would refuse a call if rights were enforced';
+    const message = isEnforced ? 'rejected a call' : 'would reject a call if permissions were enforced';
     this.#tell({ level: 'warn', message, fields: { actor, origin, method, target, problem: error.message, held } });
   }
 
-  /** Waits for the disk, but not longer than this. */
+  /** Flushes the log, waiting at most `graceMs`. */
   async close(graceMs: number): Promise<void> {
     if (this.#log === undefined) return;
     await Promise.race([

@@ -9,7 +9,7 @@ const textUnitsMax = 1_024;
 const administratorsMax = 1_000;
 const issuersMax = 16;
 
-/** A text against which `problemOf` has nothing. Messages do not repeat it: an address may hold a password. */
+/** A string validated by `problemOf`. Errors never echo it, since a URL may contain a password. */
 function text(instead: string, problemOf: (text: string) => string | undefined = () => undefined) {
   return z.unknown().transform((value, context): string => {
     const isText = typeof value === 'string' && value !== '' && value.length <= textUnitsMax;
@@ -23,7 +23,7 @@ function text(instead: string, problemOf: (text: string) => string | undefined =
 function notText(value: unknown, instead: string): string {
   if (typeof value === 'number' || typeof value === 'boolean') return needsQuotes;
   if (value === undefined) return `is missing; ${instead}`;
-  return `is ${value === null || value === '' ? 'empty' : `no text of at most ${textUnitsMax} characters`}; ${instead}`;
+  return `is ${value === null || value === '' ? 'empty' : `not text of up to ${textUnitsMax} characters`}; ${instead}`;
 }
 
 const identities = 'write cert:NAME, token:NAME, jwt:ISSUER:SUBJECT or anonymous';
@@ -33,7 +33,7 @@ function identityProblem(identity: string): string | undefined {
   const isName = clientIn(`URI:${clientUri(name)}`) === name;
   return identity === 'anonymous' || kind === 'jwt' || (kind !== undefined && isName)
     ? undefined
-    : `is no identity; ${identities}`;
+    : `is not a valid identity; ${identities}`;
 }
 
 function keysProblem(from: string): string | undefined {
@@ -42,8 +42,8 @@ function keysProblem(from: string): string | undefined {
 }
 
 const issuer = z.strictObject({
-  issuer: text('write the issuer as its tokens have it (iss), such as "https://issuer.example"'),
-  audience: text('write what its tokens for this cluster are for (aud), such as "rollcall"'),
+  issuer: text('write the issuer claim of its tokens (iss), such as "https://issuer.example"'),
+  audience: text('write the audience claim of its tokens for this cluster (aud), such as "rollcall"'),
   algorithms: listOf(choice(jwtAlgorithms), {
     other: 'write a list of the algorithms that sign its tokens, such as [RS256]',
     empty: 'is empty; write the algorithms that sign its tokens, such as [RS256]',
@@ -55,7 +55,7 @@ const issuer = z.strictObject({
   tokenFile: file().default(''),
 });
 
-/** Who may do what, and whose tokens count: the group `auth` of the configuration. */
+/** The `auth` section of the configuration: administrators and trusted token issuers. */
 export const authSchema = z
   .strictObject({
     administrators: listOf(text(identities, identityProblem), {
@@ -91,8 +91,8 @@ function togetherProblems({ administrators, jwt }: CheckedAuth): Together[] {
       problems.push({ path: ['jwt', i, 'issuer'], message });
     }
     if (keysAddress(keys) !== undefined) continue;
-    if (ca !== '') problems.push({ path: ['jwt', i, 'ca'], message: 'is of no use, since keys is a file; remove it' });
-    const message = 'is of no use, since keys is a file; remove it';
+    if (ca !== '') problems.push({ path: ['jwt', i, 'ca'], message: 'has no effect, since keys is a file; remove it' });
+    const message = 'has no effect, since keys is a file; remove it';
     if (tokenFile !== '') problems.push({ path: ['jwt', i, 'tokenFile'], message });
   }
   for (const [i, identity] of administrators.entries()) {
@@ -100,7 +100,7 @@ function togetherProblems({ administrators, jwt }: CheckedAuth): Together[] {
       ({ issuer: name }) => identity.startsWith(`jwt:${name}:`) && !identity.endsWith(`${name}:`),
     );
     if (!identity.startsWith('jwt:') || isKnown) continue;
-    const message = 'is of an issuer that auth.jwt does not have; write jwt:ISSUER:SUBJECT with one of its issuers';
+    const message = 'names an issuer that is not in auth.jwt; write jwt:ISSUER:SUBJECT with one of its issuers';
     problems.push({ path: ['administrators', i], message });
   }
   return problems;

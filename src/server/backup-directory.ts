@@ -7,7 +7,7 @@ import { DiskSpace } from '../core/storage/disk/disk-space.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
 import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 
-/** The free space is measured again after so many bytes: others write too. */
+/** Free space is rechecked after this many bytes, since other processes also write. */
 const lookEveryBytes = 32 * 1024 * 1024;
 const ending = '.rollcall';
 const unfinished = '.part';
@@ -18,17 +18,16 @@ export interface BackupDirectoryOptions {
   /** How many to keep. */
   readonly keep: number;
   readonly memberId: string;
-  /** Its former or next cluster may have members of the same names, and their backups are not touched. */
+  /** An earlier or later cluster may reuse member ids, and its backups must be left alone. */
   readonly clusterId: string;
-  /** Where the member has its data. */
   readonly dataDirectory: string;
   /** Default: NodeDisk.open. */
   readonly openDisk?: (path: string) => Promise<Disk>;
 }
 
 /**
- * The backups of one member in a directory that others may use too. A file has its name once it is complete, checked
- * and on the disk, so each of them was good when it was written.
+ * One member's backups in a directory that may be shared. A file gets its final name only once it is complete, verified
+ * and synced, so every backup was valid when written.
  */
 export class BackupDirectory {
   readonly #options: BackupDirectoryOptions;
@@ -37,16 +36,16 @@ export class BackupDirectory {
     this.#options = options;
   }
 
-  /** When the newest one was made, Unix ms; undefined: there is none. Those of a clock that was ahead do not count. */
+  /** Time of the newest backup in Unix ms, if any. Ignores backups dated in the future. */
   async newestMs(nowMs: number): Promise<number | undefined> {
     const names = await (await this.#open(this.#options.path)).list('');
     return names.map((name) => this.#timeOf(name)).findLast((timeMs) => timeMs !== undefined && timeMs <= nowMs);
   }
 
   /**
-   * Writes a backup, and deletes those that are too many then.
+   * Writes a backup, then deletes the oldest ones beyond the retention count.
    *
-   * @throws Error if a disk is nearly full or fails, or the backup is wrong; what `parts` throws.
+   * @throws Error if a disk is nearly full or fails, the backup is invalid, or `parts` throws.
    */
   async write(
     timeMs: number,

@@ -14,7 +14,7 @@ export interface CertificateOptions {
   readonly tell: (line: LogLine) => void;
 }
 
-/** Opens the certificates of a member. Says in log and metrics when they are renewed, and when they have to be. */
+/** Loads a member's certificates. Reports renewals and upcoming expiry in the log and metrics. */
 export async function openCertificates(options: CertificateOptions): Promise<TlsFiles> {
   const { clock, memberId, metrics, paths, tell } = options;
   const expires = (expiresMs: number): void => {
@@ -34,7 +34,7 @@ export async function openCertificates(options: CertificateOptions): Promise<Tls
       expires(expiresMs);
     },
     onRefused: (error) => {
-      const message = `renewed certificates cannot be used, the last ones stay: ${error.message}`;
+      const message = `renewed certificates cannot be used, keeping the previous ones: ${error.message}`;
       tell({ level: 'warn', message, fields: {} });
     },
   });

@@ -26,12 +26,12 @@ export function checkTogether(config: PartialConfig): ConfigProblem[] {
   ];
 }
 
-/** What is allowed but probably a mistake. */
+/** Settings that are valid but probably mistakes. */
 export function warningsOf(config: CheckedConfig): ConfigProblem[] {
   return [...uselessPlaintextRule(config), ...memberWarnings(config), ...unheardAddresses(config)];
 }
 
-/** A listener on an address of IPv4 does not take calls over IPv6, not even on the wildcard. */
+/** An IPv4 listener does not accept IPv6 connections, even on the wildcard address. */
 function unheardAddresses({ initialMembers, listen, memberId }: CheckedConfig): ConfigProblem[] {
   const own = initialMembers.find(({ id }) => id === memberId);
   return (['client', 'peer'] as const).flatMap((name) => {
@@ -39,7 +39,7 @@ function unheardAddresses({ initialMembers, listen, memberId }: CheckedConfig): 
     const { host, port } = listen[name];
     if (known === undefined || !isIPv6(known.host) || !isIPv4(host)) return [];
     const text =
-      `is ${formatHostPort(listen[name])}, which takes IPv4 alone, but initialMembers gives ${formatHostPort(known)} ` +
+      `is ${formatHostPort(listen[name])}, which is IPv4 only, but initialMembers gives ${formatHostPort(known)} ` +
       `for this member; write "[::]:${port}"`;
     return [{ path: ['listen', name], text }];
   });
@@ -53,10 +53,10 @@ function uselessPlaintextRule({ insecure, tls }: CheckedConfig): ConfigProblem[]
 function memberWarnings(config: CheckedConfig): ConfigProblem[] {
   const count = config.initialMembers.length;
   if (config.rejoin && count === 1 && config.join.length === 0) {
-    const text = 'has no effect: this member knows nobody who could take it in again; name some members in join';
+    const text = 'has no effect: this member knows no other member to rejoin through; list some members in join';
     return [{ path: ['rejoin'], text }];
   }
-  // A joining member forms no cluster from them.
+  // A joining member does not bootstrap a cluster from `initialMembers`.
   if (count % 2 === 1 || config.join.length > 0) return [];
   const survived = count / 2 - 1;
   const text =
@@ -124,13 +124,13 @@ function isWildcard(...hosts: readonly string[]): boolean {
   return hosts.some((host) => host === '0.0.0.0' || host === '::');
 }
 
-/** If one of them is set, the others are required. A member that refuses plaintext needs them too. */
+/** If one TLS file is set, the others are required. A member that rejects plaintext needs them too. */
 function tlsFiles({ tls }: PartialConfig): ConfigProblem[] {
   const needed = ['certificate', 'key', 'memberCa'] as const;
   const isWanted = [...needed, 'clientCa' as const].some((name) => (tls[name] ?? '') !== '');
   if (!isWanted && tls.localPlaintext !== false) return [];
   const missing = needed.filter((name) => tls[name] === '');
-  return missing.map((name) => ({ path: ['tls', name], text: 'is missing; `rollcall init` makes all files for TLS' }));
+  return missing.map((name) => ({ path: ['tls', name], text: 'is missing; `rollcall init` creates all TLS files' }));
 }
 
 /** Without TLS, everybody who reaches a port may do everything. */

@@ -34,7 +34,7 @@ export function parseConfig(text: string, file: string, hostName: string = hostn
   return { config: parsed.data, warnings: placed(warningsOf(parsed.data)), document };
 }
 
-/** Every key without a problem of its own, to compare them with each other. */
+/** The individually valid keys, for cross-field validation. */
 function wellFormedParts(raw: unknown): PartialConfig {
   const { shape } = configSchema;
   const { memberId, insecure, initialMembers, listen, raft, tls } = raw as Readonly<Record<string, unknown>>;

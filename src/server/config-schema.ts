@@ -38,7 +38,7 @@ export const initialMembersMax = 9;
 
 const initialMember = z.strictObject({ id: memberId(), peer: reachableAddress(), client: reachableAddress() });
 
-/** As many as a client accepts. */
+/** The most addresses that a client accepts. */
 const joinMax = 64;
 
 const networksMax = 100;
@@ -175,13 +175,13 @@ export const configSchema = z.strictObject({
       skipEntries: listOf(entryName(), {
         other: 'write a list of entries, such as [1234:0123456789abcdef]',
         max: skipEntriesMax,
-        tooMany: `has more than ${skipEntriesMax} entries; remove those that a member no longer needs by its log`,
+        tooMany: `has more than ${skipEntriesMax} entries; remove those that the log reports as no longer needed`,
       }).default([]),
     })
     .prefault({}),
 });
 
-/** A configuration that was checked; every key is there. Addresses are parsed, `dataDirectory` is as written. */
+/** A validated configuration with defaults applied. Addresses are parsed; `dataDirectory` is not expanded. */
 export type CheckedConfig = z.output<typeof configSchema>;
 
 /** One key of the schema that has a value, e.g. `raft.tickMs`, or `initialMembers[].id`. */

@@ -35,13 +35,13 @@ export interface MemberConfig {
     readonly http: HostPort;
     /** '': do not listen. */
     readonly web: HostPort | '';
-    /** Further host names by which it is called there. */
+    /** Additional host names that clients may use for the web port. */
     readonly webNames: readonly string[];
     /** '': do not listen. */
     readonly dns: HostPort | '';
     readonly wire: CheckedConfig['listen']['wire'];
   };
-  /** This member's own, from `initialMembers`. */
+  /** This member's addresses, from `initialMembers`. */
   readonly peerAddress: string;
   readonly clientAddress: string;
   /** Client addresses of members of a running cluster to join; empty: the member forms a new cluster. */
@@ -53,7 +53,7 @@ export interface MemberConfig {
   readonly insecure: boolean;
   /** Identities that may do everything. */
   readonly administrators: readonly string[];
-  /** Whose tokens count, besides our own. */
+  /** Trusted external JWT issuers. */
   readonly issuers: readonly ConfiguredIssuer[];
   readonly checks: CheckedConfig['checks'];
   readonly dns: CheckedConfig['dns'];
@@ -65,7 +65,7 @@ export interface MemberConfig {
   readonly tls: TlsPaths | undefined;
   /** With TLS: clients need no certificate. */
   readonly anonymousClients: boolean;
-  /** With TLS: programs on this machine may do without. */
+  /** With TLS: local clients may still use plaintext. */
   readonly localPlaintext: boolean;
   readonly stopGraceMs: number;
   readonly consensusThread: boolean;
@@ -98,7 +98,7 @@ export async function loadConfig(
   );
 }
 
-/** The same from the text of a file. */
+/** Like `loadConfig`, but takes the file's contents. */
 export function memberConfigOf(
   text: string,
   file: string,

@@ -30,7 +30,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): RemoteCon
   let stopping = false;
   const gone = new Promise<void>((resolve) => {
     worker.once('exit', (code) => {
-      if (!stopping) consensus.fail(new Error(`the consensus thread ended by itself with code ${code}`));
+      if (!stopping) consensus.fail(new Error(`the consensus thread exited unexpectedly with code ${code}`));
       resolve();
     });
   });

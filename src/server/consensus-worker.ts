@@ -17,7 +17,7 @@ import { portEndpoint } from './thread-port.ts';
 
 /** The settings of the thread, as plain values. */
 export interface ConsensusThreadData {
-  /** As configured: the certificate names it. */
+  /** The configured id, which the certificate contains. */
   readonly memberId: string;
   readonly dataDirectory: string;
   readonly segmentBytes: number;
@@ -52,7 +52,7 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
   const random = new SystemRandom();
   const times = replicaTimes(rest.tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);
   const { tls } = rest;
-  // The other thread says what is wrong with renewed files.
+  // The main thread reports problems with renewed files.
   const silent = { onRenewed: () => undefined, onRefused: () => undefined };
   const source = tls && (await TlsFiles.open({ paths: tls.paths, memberId, clock, ...silent }));
   const disk = measuredDisk(await NodeDisk.open(dataDirectory), clock, (path, bytes, ms) => {

@@ -7,10 +7,10 @@ import { type DirectoryLock, lockDirectory } from '../core/storage/directory/dir
 import { memberParts, newDirectory } from '../core/storage/directory/new-directory.ts';
 
 /**
- * Lends a temporary copy of a data directory, and holds the lock of the original meanwhile. A dry run needs this
- * because LevelDB and the log write as soon as they are opened.
+ * Runs `use` on a temporary copy of a data directory while holding the original's lock. A dry run needs this because
+ * LevelDB and the log write as soon as they are opened.
  *
- * @throws StorageError 'refused' if the member runs, 'io' if the copy fails.
+ * @throws StorageError 'refused' if the member is running, 'io' if the copy fails.
  */
 export async function withDirectoryCopy<R>(root: string, use: (copy: string) => Promise<R>): Promise<R> {
   const failed = (cause: unknown): never => {

@@ -13,7 +13,7 @@ import { chunkBytesMax } from '../core/storage/snapshots/snapshot-format.ts';
 import type { StateChange, StateMark } from '../core/storage/state/state-store.ts';
 import type { FormerState } from './new-cluster.ts';
 
-/** @throws BackupFileError for a file that is not a whole backup. */
+/** @throws BackupFileError for a file that is not a complete backup. */
 export async function readBackupState(path: string): Promise<FormerState & { readonly head: BackupHead }> {
   const registry = new RegistryState();
   const found: { head?: BackupHead; mark?: StateMark; membership?: Membership } = {};
@@ -24,7 +24,7 @@ export async function readBackupState(path: string): Promise<FormerState & { rea
     registry.beginLoad(mark);
   });
   for await (const batch of pairs) {
-    // Copies: a value that is kept would keep the whole chunk that it came in.
+    // Values are copied, since a retained slice would keep its whole chunk in memory.
     for (const { key, value } of batch) if (value !== undefined) registry.addLoaded(key, value);
   }
   registry.finishLoad();
@@ -37,19 +37,19 @@ export async function readBackupState(path: string): Promise<FormerState & { rea
 
 export interface OwnState extends FormerState {
   readonly directoryId: string;
-  /** When the leader took the last write, Unix ms; 0: before the log begins. */
+  /** When the leader accepted the last write, in Unix ms; 0 if that precedes the retained log. */
   readonly lastWriteMs: number;
-  /** As of the last entry, committed or not; of both halves while the members change. */
+  /** The voters as of the last entry, committed or not. Includes both halves of a joint configuration. */
   readonly voters: readonly MemberRecord[];
-  /** Whether these could elect a leader. */
+  /** Whether the selected members could elect a leader. */
   readonly areMajority: (includes: (memberId: string) => boolean) => boolean;
 }
 
 /**
- * Lends the state of a member that does not run, with every entry of its log: the last ones may have been acknowledged.
+ * Runs `use` on a stopped member's state with its whole log applied, since the last entries may have been acknowledged.
  *
  * @param skipEntries As in the configuration of the member.
- * @throws StorageError if state or log are damaged, or an entry cannot be applied.
+ * @throws StorageError if state or log are corrupt, or an entry cannot be applied.
  */
 export async function withOwnState<R>(
   storage: ReplicaStorage,

@@ -13,7 +13,7 @@ import { certificatesIn } from './tls-files.ts';
 export interface JwtKeysPlace {
   /** An https URL, an http URL on loopback, or the absolute path of a file. */
   readonly from: string;
-  /** Absolute path of the authorities that the server's certificate may be of. Absent: those that Node knows. */
+  /** Absolute path of the CA file for verifying the server. Defaults to Node's built-in CAs. */
   readonly ca?: string | undefined;
   /** Absolute path of a bearer token for the server. Both files are read for each request, since they are renewed. */
   readonly tokenFile?: string | undefined;
@@ -25,19 +25,18 @@ export interface JwtKeysOptions extends JwtKeysPlace {
   readonly onFailed: (problem: string) => void;
 }
 
-/** An issuer as the configuration has it. */
 export interface ConfiguredIssuer extends Omit<JwtIssuer, 'keys'> {
   readonly keys: JwtKeysPlace;
 }
 
 const bytesMax = 256 * 1_024;
 const answerMsMax = 5_000;
-/** How often the keys are read: from a file, from a server, and from one that failed or lacks a wanted key. */
+/** Refresh intervals: for a file, for a server, and after a server failure or an unknown key. */
 const fileEveryMs = 5_000;
 const serverEveryMs = 3_600_000;
 const againAfterMs = 30_000;
 
-/** The verifier of all these issuers. Undefined without any: nothing is loaded then. */
+/** Creates a verifier for these issuers. Returns undefined, and loads nothing, if there are none. */
 export async function openJwtVerifier(
   issuers: readonly ConfiguredIssuer[],
   clock: Clock,
@@ -48,15 +47,15 @@ export async function openJwtVerifier(
   return JwtVerifier.open(withKeys, clock);
 }
 
-/** The address in the text, or undefined if it is the path of a file. */
+/** Parses a key source as a URL. Returns undefined for a file path. */
 export function keysAddress(from: string): URL | undefined {
   return /^[a-z][a-z\d+.-]*:\/\//i.test(from) && URL.canParse(from) ? new URL(from) : undefined;
 }
 
-/** Why keys are not fetched from there; undefined: they are. */
+/** Returns why keys must not be fetched from this URL, or undefined if it is safe. */
 export function addressProblem({ protocol, hostname, username, password }: URL): string | undefined {
   const isSafe = protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname.replace(/^\[|\]$/g, '')));
-  if (!isSafe) return 'is not an https address; others could change the keys on their way';
+  if (!isSafe) return 'is not an https address; others could change the keys in transit';
   return username + password === '' ? undefined : 'has a password in it; write the path of a token as tokenFile';
 }
 
@@ -71,7 +70,7 @@ export class JwtKeys implements KeySource {
   #beganMs = 0;
   #timer: Timer | undefined;
 
-  /** Begins to read. A member starts without the keys if it must: only callers with a token need them. */
+  /** Loads the keys in the background. A member can start without them: only callers with a token need them. */
   constructor(options: JwtKeysOptions) {
     this.#options = options;
     this.#address = keysAddress(options.from);
@@ -126,7 +125,7 @@ export class JwtKeys implements KeySource {
     try {
       const request = address.protocol === 'http:' ? getPlain(address, options) : getSecure(address, options);
       const [response] = (await once(request, 'response')) as [IncomingMessage];
-      // From here on the response tells of errors, but the request may repeat them.
+      // From here on the response emits errors, but the request may emit them too.
       request.on('error', () => undefined);
       if (response.statusCode === 200) return await textOf(response);
       request.destroy();
@@ -190,6 +189,6 @@ function keySetIn(text: string): JSONWebKeySet {
   }
   const listed = z.object({ keys: z.array(z.unknown()) }).safeParse(parsed).data?.keys ?? [];
   const keys = listed.flatMap((key) => publicKey.safeParse(key).data ?? []);
-  if (keys.length === 0) throw new Error('this is no JWK set with a public key');
+  if (keys.length === 0) throw new Error('this is not a JWK set with a public key');
   return { keys } as JSONWebKeySet;
 }

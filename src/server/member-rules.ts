@@ -3,7 +3,7 @@ import { RollcallError } from '../base/errors.ts';
 
 const specPath = 'instance';
 
-/** The first problem for which a member would refuse an encoded InstanceSpec, if there is one. */
+/** The first problem for which a member would reject an encoded InstanceSpec, if there is one. */
 export function refusalOf(spec: Uint8Array): { readonly field: string; readonly text: string } | undefined {
   try {
     checkSpec(spec, specPath);

@@ -39,7 +39,7 @@ export interface MemberServicesOptions {
   readonly remotes?: RemoteSource;
   readonly peerAddress: string;
   readonly clientAddress: string;
-  /** As ClusterApiOptions. Default: none. */
+  /** See ClusterApiOptions. Default: none. */
   readonly configuredClientAddresses?: ReadonlyMap<string, string>;
   readonly limits: {
     readonly callsInFlightMax: number;
@@ -53,13 +53,13 @@ export interface MemberServicesOptions {
   readonly tls?: { readonly expiresMs: () => number } | undefined;
   /** Identities that may do everything. Default: none. */
   readonly administrators?: readonly string[];
-  /** A call was refused for want of a right, or would be. Default: nobody is told. */
+  /** Called when a call is denied for lack of permission, or would be in trial mode. */
   readonly onRefused?: (refusal: AccessRefusal) => void;
-  /** A client has changed something. Default: nobody is told. */
+  /** Called after a client makes a change. */
   readonly onChanged?: (change: AccessChange) => void;
   /** A broken invariant: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
-  /** A bug has ended a watch. Default: the error is thrown. */
+  /** Called when a watch fails with an internal error. By default the error is thrown. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -79,12 +79,12 @@ export interface MemberServices {
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
   readonly locks: ReplicatedLocksApi;
-  /** Give its duties to the replica. */
+  /** Its leader tasks must be passed to the replica. */
   readonly health: MemberHealth;
   readonly access: { readonly rules: Access; readonly admin: ReplicatedAccessApi };
 }
 
-/** Creates the use cases of a member on its replica. From now on, they get everything that it applies. */
+/** Creates a member's services and subscribes them to the entries that its replica applies. */
 export function composeServices(options: MemberServicesOptions): MemberServices {
   const { replica, clock, random, limits, onFatal } = options;
   const hub = watchHubOf(options);
@@ -168,7 +168,7 @@ function accessOf({ administrators = [], clock, onChanged, onRefused, replica }:
   });
 }
 
-/** The certificate of a member that has joined again names the id that it had before. */
+/** A rejoined member's certificate still contains its previous id. */
 function isRemoved({ admin }: MemberReplica, certifiedId: string): boolean {
   try {
     const { members, removedIds } = admin.membership();
@@ -194,7 +194,7 @@ function watchHubOf({ clock, limits, onError, replica }: MemberServicesOptions):
     onError,
     bounds: {
       watchesPerStreamMax: limits.watchesPerConnectionMax,
-      // For open watches, and as many refused ones: see HubWatchSession.
+      // For open watches, and as many rejected ones: see HubWatchSession.
       endingsPerStreamMax: 2 * limits.watchesPerConnectionMax,
       backlogBytesMax: limits.watchBacklogBytesMax,
     },

@@ -74,8 +74,8 @@ export function consensusStorage(options: Omit<MemberStorageOptions, 'engine'>):
 const emptyBase: LogBase = { index: 0, term: 0, hash: emptyPrefixHash };
 
 /**
- * An earlier attempt to form a cluster created the log but not the identity. Another member may have a new directory
- * since, so the log must name the members that form the cluster now.
+ * An earlier bootstrap attempt created the log but not the identity. Another member may have replaced its directory
+ * since, so the log must record the current membership.
  */
 async function renewMembership(
   options: Omit<MemberStorageOptions, 'engine'>,

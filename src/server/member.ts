@@ -63,7 +63,7 @@ export interface MemberTls extends ClientTlsOptions {
   readonly expiresMs: () => number;
 }
 
-/** Everything that one member is made of; see MemberConfig for the file that it comes from. */
+/** A member's settings and dependencies. See MemberConfig for the configuration file. */
 export interface MemberOptions
   extends Omit<MemberReplicaOptions, 'consensus' | 'createState' | 'duties' | 'observer' | 'storage' | 'times'> {
   readonly version: string;
@@ -74,7 +74,7 @@ export interface MemberOptions
   readonly onRemoteContact?: RemotesOptions['onContact'];
   /** Absolute. */
   readonly dataDirectory: string;
-  /** As NodeDisk.open. Default false. */
+  /** See NodeDisk.open. Default false. */
   readonly isTemporary?: boolean;
   readonly listenClient: ListenAddress;
   readonly wire?: WireName;
@@ -82,24 +82,24 @@ export interface MemberOptions
   /** host:port under which clients and peers reach this member; '' = the address listened on. */
   readonly clientAddress: string;
   readonly peerAddress: string;
-  /** As ClusterApiOptions. Default: none. */
+  /** See ClusterApiOptions. Default: none. */
   readonly configuredClientAddresses?: ReadonlyMap<string, string>;
   /** Undefined: no TLS. */
   readonly tls?: MemberTls | undefined;
   /** Identities that may do everything. */
   readonly administrators: readonly string[];
-  /** Undefined: tokens of others are not accepted. */
+  /** If undefined, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
-  /** A call was refused for want of a right, or would be. */
+  /** Called when a call is denied for lack of permission, or would be in trial mode. */
   readonly onRefused: (refusal: AccessRefusal) => void;
   readonly onChanged: (change: AccessChange) => void;
   readonly checks: {
     /** This member checks instances. */
     readonly enabled: boolean;
-    /** Only in these networks; empty: in all. */
+    /** Networks that may be checked; empty allows all. */
     readonly networks: readonly Network[];
   };
-  /** Where its process listens besides. */
+  /** The other addresses on which this process listens. */
   readonly furtherListeners: () => readonly ListenAddress[];
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -119,7 +119,6 @@ export interface MemberOptions
   readonly grpcObserver: GrpcObserver;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
-  /** Default: nobody is told. */
   readonly xdsObserver?: XdsObserver;
   /** Called for each durable write of the log, the hard state and other small files. */
   readonly onDiskWrite: OnDiskWrite;
@@ -145,7 +144,7 @@ export class Member {
   readonly keys: KeysApi;
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
-  /** Reports a bug that has failed one request. */
+  /** Reports an internal error in one request. */
   readonly onError: (error: unknown) => void;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
@@ -240,7 +239,7 @@ export class Member {
     const lock = await lockDirectory(root);
     try {
       const disk = measuredDisk(await NodeDisk.open(root, isTemporary), clock, options.onDiskWrite);
-      // A restore that was interrupted after it had made everything.
+      // Completes a restore that was interrupted after it had written all its files.
       await takeNewDirectory(disk);
       const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader() });
       const storage = await openServingStorage({ clock, disk, engine });
@@ -257,7 +256,7 @@ export class Member {
             // A fenced member serves nothing: its watches must continue on other members.
             if (event.kind === 'fenced')
               made.member?.hub.interrupt('the state of this member differs from the majority');
-            if (event.kind === 'state-lost') made.member?.hub.interrupt('the stored state of this member is damaged');
+            if (event.kind === 'state-lost') made.member?.hub.interrupt('the stored state of this member is corrupt');
             if (event.kind === 'removed') made.member?.sendClientsAway();
             options.replicaObserver.event(event);
           },
@@ -280,7 +279,7 @@ export class Member {
     return this.#clientPort;
   }
 
-  /** Streams of sessions that are open on this member. */
+  /** Number of session streams open on this member. */
   get sessionStreams(): number {
     return this.#sessions.streams;
   }
@@ -293,17 +292,17 @@ export class Member {
     return this.replica.status();
   }
 
-  /** Sets the answer of the health service: whether this member serves linearizable calls, as far as it knows. */
+  /** Sets the status of the health service: whether this member serves linearizable calls, as far as it knows. */
   setServing(serving: boolean): void {
     this.#grpc.setServing(serving);
   }
 
-  /** Ends streams whose callers may use them no more. Call it each second: credentials expire. */
+  /** Ends streams whose callers are no longer authorized. Call once per second, since credentials expire. */
   reviewStreams(): void {
     this.#grpc.reviewStreams();
   }
 
-  /** Listens for clients, then for peers, and resolves once the replica serves (or was stopped while forming). */
+  /** Listens for clients, then for peers, and resolves once the replica serves (or was stopped during bootstrap). */
   async start(): Promise<void> {
     const { host, port } = this.#options.listenClient;
     this.#clientPort = await this.#grpc.listen(host, port);
@@ -328,16 +327,16 @@ export class Member {
     return [{ host, port: this.#clientPort }, { host: listenPeer.host, port: this.#peerPort }, ...furtherListeners()];
   }
 
-  /** Undefined: it checks no instance. */
+  /** Returns undefined if health checks are disabled. */
   #probe(): Probe | undefined {
     const { checks, tls } = this.#options;
     const { enabled, networks } = checks;
     if (!enabled) return undefined;
-    // A proxy on this machine lets others in, wherever the member listens.
+    // A local proxy makes the member reachable remotely, wherever it listens.
     const isBehindProxy = tls?.allowsLocalPlaintext === false;
     return new Prober({
       networks,
-      // On a member that others can reach, it would open the services of this machine to them.
+      // On a remotely reachable member, loopback checks would expose this machine's local services.
       allowsLoopback: !isBehindProxy && this.#listening().every(({ host }) => isLoopback(host)),
       listeners: () => this.#health.listeners,
     }).probe;

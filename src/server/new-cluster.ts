@@ -22,22 +22,21 @@ import { openStateDirectory } from '../core/storage/state/state-directory.ts';
 import type { StateChange } from '../core/storage/state/state-store.ts';
 import { type RestoredMembers, restoredMembers } from './restored-members.ts';
 
-/** Revisions of a cluster begin at the Unix time in seconds, times this. No cluster makes so many in a second. */
+/** A new cluster's first revision is the Unix time in seconds times this rate, which no cluster reaches. */
 const revisionsPerSecond = 2 ** 20;
-/** Lease ids are drawn from here on, so that those of two clusters hardly ever meet. */
+/** The first lease id is random within this range, so that ids from two clusters rarely collide. */
 const leaseIdMin = 2 ** 32;
 const leaseIdMax = 2 ** 51;
 
 /** The state of another cluster. */
 export interface FormerState {
   readonly clusterId: string;
-  /** The last entry in it. */
+  /** The last entry applied to the state. */
   readonly base: LogBase;
   /** As of that entry. */
   readonly membership: Membership;
   /** The same state in memory, complete and checked. */
   readonly registry: Registry;
-  /** All records of it. */
   readonly records: () => AsyncIterable<readonly StateChange[]>;
 }
 
@@ -62,10 +61,10 @@ export interface NewCluster {
 }
 
 /**
- * Makes the data of the first member of a new cluster, with the state of another one. `takeNewDirectory` then puts it
- * in the place of what the directory holds, which is kept in a folder. The others join once this member has started.
+ * Builds the data for a new cluster's first member from another cluster's state. `takeNewDirectory` then swaps it in,
+ * and keeps the old data in a subfolder. The other members join once this one has started.
  *
- * @throws StorageError; the directory is then as before.
+ * @throws StorageError, leaving the directory unchanged.
  */
 export async function makeNewCluster(former: FormerState, options: NewClusterOptions): Promise<NewCluster> {
   const { clock, dataDirectory, initialMembers, memberId, random, segmentBytes } = options;
@@ -98,7 +97,7 @@ export async function makeNewCluster(former: FormerState, options: NewClusterOpt
     const revision = newRevision(former.registry, clock);
     const stateHash = await addRestored(former, options, revision, (records) => staged.add(records));
     await staged.seal({ index: base.index, term: base.term, prefixHash: base.hash, revision, stateHash }, membership);
-    // What cannot be loaded must not be found only by the start of the member.
+    // Load the state now, so that errors surface here rather than at member startup.
     registry = await loadRegistry(await states.activate(staged), () => new RegistryState());
   } finally {
     await states.close();

@@ -25,8 +25,8 @@ export interface LogStorage {
 const doubt = 'the end of the log may be lost: its last write is not whole, and the state is lost that might prove it';
 
 /**
- * Opens the log of a member. A damaged one gives way to an empty one that the peers fill; a note on disk says so until
- * that is done, and what was left of the old one stays until then.
+ * Opens a member's log. A corrupt log is replaced by an empty one that the peers refill. A marker file and the remains
+ * of the old log stay on disk until the repair completes.
  *
  * @param read The log, if it was read ahead.
  */
@@ -36,7 +36,7 @@ export async function openLog(storage: LogStorage, opening: LogOpening, read?: R
   const note = new DiskNote(disk, 'log-damaged');
   let damage = await note.read();
   const isDoubtful = damage === undefined && state.isLost && state.index === 0;
-  // Opening wipes what the doubt is about.
+  // Write the marker first, since opening the log erases the torn write.
   if (isDoubtful) await note.write((damage = doubt));
   let opened;
   try {
@@ -80,7 +80,7 @@ async function open(
 ): Promise<Pick<OpenedLog, 'log' | 'recovered'>> {
   const options = {
     clock,
-    // A damaged log may end before the state.
+    // A corrupt log may end before the state.
     appliedIndex: isDamaged ? 0 : index,
     ...(installed === undefined ? {} : { installedIndex: installed.base.index }),
     keepsEarlier: isDamaged,
@@ -89,7 +89,7 @@ async function open(
   };
   const opened = await SegmentedLog.open(disk, options, read);
   if (installed === undefined || holds(opened.recovered, installed.base)) return opened;
-  // The member ended after it installed a snapshot, but before it restarted its log there: does that now.
+  // The member exited after installing a snapshot but before resetting its log, so reset it now.
   const { base, membership } = installed;
   await opened.log.restart(base, membership);
   return { log: opened.log, recovered: { ...opened.recovered, base, membership, entries: [], commit: base.index } };

@@ -3,10 +3,10 @@ import type { Listener } from '../registry/health/check-messages.ts';
 import { parseHostPort } from '../daemon/config/config-fields.ts';
 
 /**
- * Where others can reach a member, so that none of them checks its ports for an instance.
+ * The addresses at which a member is reachable, so that health checks never target them.
  *
- * @param listening Where it listens. A wildcard stands for all addresses of this machine.
- * @param advertised Where it says that it can be reached, as `host:port`.
+ * @param listening The bound addresses. A wildcard stands for all addresses of this machine.
+ * @param advertised The advertised addresses, as `host:port`.
  */
 export function ownListeners(listening: readonly Listener[], advertised: readonly string[]): Listener[] {
   const own = Object.values(networkInterfaces()).flatMap((some) => some?.map(({ address }) => address) ?? []);

@@ -3,7 +3,7 @@ import type { TlsSource } from '../daemon/net/tls.ts';
 import type { MemberConfig } from './config.ts';
 import { parseHostPort } from '../daemon/config/config-fields.ts';
 
-/** Says whether a host name is one of this member: that of its configuration, or of its certificate. */
+/** Returns a test for whether a host name appears in this member's configuration or certificate. */
 export function ownNames(
   { initialMembers, listen }: Pick<MemberConfig, 'initialMembers' | 'listen'>,
   source: TlsSource | undefined,
@@ -14,12 +14,12 @@ export function ownNames(
   const names = new Set([...hosts, ...listening, ...listen.webNames].map(comparable));
   return (name) =>
     names.has(comparable(name)) ||
-    // It may have been renewed.
+    // Read the certificate each time, since it may have been renewed.
     (source !== undefined &&
       new X509Certificate(source.material.certificate).checkHost(name, alternative) !== undefined);
 }
 
-/** The other names of a subject are for people. */
+/** Match only subject alternative names; the subject itself is just for display. */
 const alternative = { subject: 'never' } as const;
 
 function comparable(name: string): string {

@@ -1,4 +1,4 @@
-// LevelDB's binding takes as long to hand out a record as the state takes to load it. Two threads do both at once.
+// Reading a record from LevelDB takes as long as loading it into the state, so two threads do both in parallel.
 import { on } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import type { TakePacked } from '../core/storage/state/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
 import { hasThreads, startReaderWorker } from './worker-start.ts';
 
-/** Undefined if there can be no second thread, or no second core runs it. */
+/** Returns undefined if worker threads are unavailable or there is only one core. */
 export function threadReader(): ThreadReader | undefined {
   return hasThreads() && availableParallelism() > 1 ? readInThread : undefined;
 }
@@ -19,13 +19,13 @@ async function readInThread(path: string, add: TakePacked): Promise<void> {
   try {
     for await (const [message] of on(worker, 'message', { close: ['exit'] }) as AsyncIterable<[FromReader]>) {
       if (message === 'end') return;
-      // Node hands out messages for as long as they come, and lets nothing else run.
+      // Yield, since Node starves the event loop while messages keep arriving.
       await nextTurn();
       const memory = message.buffer as ArrayBuffer;
       unpackRecords(Buffer.from(memory, 0, message.length), add);
       worker.postMessage(memory satisfies ToReader, [memory]);
     }
-    throw new Error('the thread has ended before the last record');
+    throw new Error('the reader thread exited before the last record');
   } finally {
     // Not `terminate`: the thread must close LevelDB.
     worker.postMessage('stop' satisfies ToReader, []);

@@ -21,7 +21,7 @@ let isStopped = false;
 async function send(records: Buffer): Promise<void> {
   if (blocksAhead === blocksAheadMax && !isStopped) await once(owner, 'message');
   let memory = returned.pop();
-  // With room to spare: a block ends with a record of any size.
+  // Allocate extra space, since a block ends with a record of any size.
   if (memory === undefined || memory.byteLength < records.length) memory = new ArrayBuffer(records.length + 65_536);
   const copy = new Uint8Array(memory, 0, records.length);
   copy.set(records);
@@ -50,5 +50,5 @@ owner.on('message', (message: ToReader) => {
   blocksAhead -= 1;
   returned.push(message);
 });
-// A failure ends the thread, and the owner hears of it.
+// A failure ends the thread, which notifies the owner.
 void read(workerData as string).then(() => owner.close());

@@ -9,7 +9,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** @param facts Default: those of the event. */
+/** @param facts Defaults to the event's fields. */
 type Told = readonly [level: Level, message: string, facts?: object];
 type EventOf<Kind> = Extract<ReplicaEvent, { readonly kind: Kind }>;
 
@@ -20,46 +20,46 @@ const toldOf: {
   recovered: ({ torn }) =>
     torn === ''
       ? ['info', 'read the data directory']
-      : ['warn', 'read the data directory; a torn last write, never acknowledged, was wiped'],
+      : ['warn', 'read the data directory; a torn last write, never acknowledged, was discarded'],
   role: ({ leader, role }) => ['info', leader === '' ? `${role}, no leader known` : `${role} in the term`],
-  leading: ['info', 'leads: an entry of its own term is applied'],
+  leading: ['info', 'leader is ready: applied an entry of its own term'],
   membership: ({ voters }) =>
     voters.split(' ').length % 2 === 1
       ? ['info', 'the members of the cluster have changed']
-      : ['warn', 'the members have changed: an even number of voters survives no more losses than one less'],
+      : ['warn', 'the members have changed: an even number of voters tolerates no more failures than one fewer'],
   'feature-level': ({ level }) => [
     'info',
-    'all members support this feature level: the cluster writes it, older versions are refused',
-    // `level` is how serious a line is.
+    'all members support this feature level: it is now active, and older versions are rejected',
+    // `level` is reserved for the log severity.
     { featureLevel: level },
   ],
   transferred: ({ outcome }) => ['info', outcome === 'transferred' ? 'handed leadership over' : 'kept leadership'],
-  suspected: ['warn', 'the leader is gone: its streams have ended and its port refuses'],
+  suspected: ['warn', 'the leader is gone: its streams have ended and its port refuses connections'],
   stalled: ['warn', 'the event loop stood still for over half an election timeout'],
   connected: ['info', 'connected to a peer'],
   unreachable: ({ reason }) => {
-    // Refusals by starting and stopping members are normal, and get no warning.
+    // Rejections by starting and stopping members are normal, and get no warning.
     if (reason.startsWith('not-ready:')) return ['info', 'a peer is not ready yet'];
     return reason.startsWith('stopping:') ? ['info', 'a peer is stopping'] : ['warn', 'cannot reach a peer'];
   },
-  expired: ['info', 'leases were not renewed in time; their ends are proposed'],
+  expired: ['info', 'leases were not renewed in time; proposing their expiry'],
   flushed: ({ ms }, slowMs) => (ms > slowMs ? ['warn', 'a slow flush'] : ['debug', 'flushed']),
   compacted: ['info', 'dropped a log prefix that is covered by the flushed state'],
   'hashes-compared': ['debug', 'compared state hashes'],
   'disk-nearly-full': ['warn', 'the disk is nearly full: free space there, or enlarge it'],
-  'disk-has-room': ['info', 'the disk has room again'],
+  'disk-has-room': ['info', 'the disk has enough free space again'],
   'writes-limited': ({ members }) => [
     'error',
-    'refuses writes that need room: too few members have it on their disks',
+    'rejecting writes that need disk space: too few members have enough',
     { full: members.join(', ') },
   ],
-  'writes-unlimited': ['info', 'takes all writes again'],
+  'writes-unlimited': ['info', 'accepting all writes again'],
   'forward-failed': ['error', 'a message for a peer could not be encoded, and was dropped'],
-  'malformed-forward': ['warn', 'a peer handed on something that is not understood'],
+  'malformed-forward': ['warn', 'a peer forwarded a malformed message'],
 
-  // The place of this member in its cluster.
+  // Cluster membership.
   formed: ['info', 'the cluster is formed'],
-  joined: ['info', 'the cluster has taken this member in'],
+  joined: ['info', 'joined the cluster'],
   rejoins: ({ lost, memberId }) => [
     'warn',
     `member ${lost} has lost its data directory: it joins its cluster again as ${memberId}`,
@@ -67,22 +67,22 @@ const toldOf: {
   ],
   'two-clusters': ['error', 'two clusters run after a restore or recovery: stop all members of one of them'],
   'place-refused': ({ former, problem }) => ['info', `does not have the vote of ${former} yet: ${problem}`, {}],
-  removed: ['warn', 'this member was removed from the cluster for good; it ends'],
+  removed: ['warn', 'this member was removed from the cluster for good; exiting'],
 
-  // Its log and state: damage, differences, repair and snapshots.
-  'record-mended': ['warn', 'repaired a damaged record on disk: check the disk for errors'],
-  'log-damaged': ['warn', 'the log is damaged: the member does not vote until the others have repaired it'],
-  'state-lost': ['warn', 'the stored state cannot be used: the member serves nothing until it has another'],
-  'state-restored': ['info', 'has back what it had lost, and serves'],
+  // Log and state: corruption, divergence, repair and snapshots.
+  'record-mended': ['warn', 'repaired a corrupt record on disk: check the disk for errors'],
+  'log-damaged': ['warn', 'the log is corrupt: the member does not vote until the others have repaired it'],
+  'state-lost': ['warn', 'the stored state cannot be used: the member serves nothing until it is rebuilt'],
+  'state-restored': ['info', 'recovered the lost data; serving again'],
   'snapshot-sent': ({ base: { index }, ms, peer }) => ['info', 'sent a snapshot', { peer, index, ms: Math.round(ms) }],
-  'snapshot-failed': ['warn', 'a snapshot could not be sent; it is tried again'],
-  'snapshot-receiving': ({ base: { index }, from }) => ['info', 'takes a snapshot', { from, index }],
+  'snapshot-failed': ['warn', 'a snapshot could not be sent; retrying'],
+  'snapshot-receiving': ({ base: { index }, from }) => ['info', 'receiving a snapshot', { from, index }],
   'snapshot-installed': ['info', 'installed a snapshot'],
   fenced: ['error', 'this state differs from the majority: the member fences itself and serves nothing'],
   'hash-split': ['error', 'no majority of members agrees on the state: writes are stopped'],
 
   // `storage.skipEntries`.
-  'skip-asked': ['info', 'asks the others whether they have applied the entry that it is to skip'],
+  'skip-asked': ['info', 'checking whether another member has applied the entry to be skipped'],
   'skip-refused': ['warn', 'skips nothing: another member has applied the entry, so this one takes its state'],
   'skip-void': ({ entry, problem }) => [
     'warn',

@@ -2,7 +2,7 @@ import { accessTableName, type ListedToken, rolesIn, tokensIn } from '../core/st
 import { allDrains, drainTableName } from '../core/state-machine/tables/drain-table.ts';
 import type { NewCluster } from './new-cluster.ts';
 
-/** What a restored cluster has besides its instances: an operator should look through it before others use it. */
+/** A summary of a restored cluster, for an operator to review before clients use it. */
 export interface RestoredContent {
   readonly clusterId: string;
   readonly revision: number;

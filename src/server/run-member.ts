@@ -45,9 +45,9 @@ import { sizeOfKeys } from '../core/state-machine/tables/key-sessions.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
 
 export interface RunOptions {
-  /** Of the program that runs the member; `cluster status` shows it. */
+  /** The program version, shown by `cluster status`. */
   readonly version: string;
-  /** Where the member answers as at `listen.web` too. */
+  /** An additional address that serves the same routes as `listen.web`. */
   readonly furtherWeb?: HostPort;
   /** Called right before the member listens for clients and peers. */
   readonly releasePorts?: () => Promise<void>;
@@ -120,7 +120,7 @@ class MemberRun {
   #httpAddress: Promise<string> | undefined;
   readonly #web: HttpServer[] = [];
   #dns: DnsServer | undefined;
-  /** Where these listen. */
+  /** Addresses of the HTTP and DNS servers. */
   readonly #httpListeners: HostPort[] = [];
   #tls: MemberTls | undefined;
   #jwt: JwtVerifier | undefined;
@@ -159,7 +159,7 @@ class MemberRun {
       });
     } finally {
       loop.stop();
-      // A closed terminal sends SIGHUP again, and the others may have an echo. Neither may end the process before it
+      // A closed terminal sends SIGHUP again, and other signals may arrive twice. Neither may end the process before it
       // has cleaned up.
       const leave = (): void => {
         for (const signal of stopSignals) if (signal !== 'SIGHUP') process.off(signal, onSignal);
@@ -211,7 +211,7 @@ class MemberRun {
     this.#options.onReady?.({ clientAddress: clients, ...addresses });
   }
 
-  /** A start on a full disk would fail, again and again. Meanwhile, the member answers questions for its health. */
+  /** Waits for free disk space to avoid a crash loop. The health endpoints respond meanwhile. */
   async #awaitRoom(): Promise<void> {
     const { dataDirectory } = this.#config;
     await awaitStartRoom({
@@ -358,7 +358,7 @@ class MemberRun {
     return this.#listen(server, at);
   }
 
-  /** For metrics and health. Does nothing if the start had to wait, and it listens already. */
+  /** Starts the metrics and health server, unless it was started while waiting for disk space. */
   #startHttp(): Promise<string> {
     if (this.#httpAddress !== undefined) return this.#httpAddress;
     const health = (): HealthReport => {
@@ -377,7 +377,7 @@ class MemberRun {
     return {
       clock: this.#clock,
       tls: this.#tls,
-      onError: (error: unknown) => this.#log.logger.warn({ err: error }, 'an HTTP answer could not be made'),
+      onError: (error: unknown) => this.#log.logger.warn({ err: error }, 'an HTTP request failed with an internal error'),
     };
   }
 
@@ -432,7 +432,7 @@ class MemberRun {
     // A closed terminal sends SIGHUP more than once.
     if (this.#stopping && signal === 'SIGHUP') return;
     if (this.#stopping) {
-      this.#log.logger.warn({ signal }, 'ends at once: a second signal came while it was stopping');
+      this.#log.logger.warn({ signal }, 'exiting immediately: received a second signal while stopping');
       this.#finish(1);
       return;
     }
@@ -470,7 +470,7 @@ class MemberRun {
       this.#log.logger.fatal({ index, hash, commands, err: cause }, error.message);
     } else if (isListenError(error)) {
       this.#log.logger.fatal({ code: error.code }, listenErrorText(error));
-    } else this.#log.logger.fatal({ err: error }, 'the member cannot go on and ends at once');
+    } else this.#log.logger.fatal({ err: error }, 'fatal error; the member exits immediately');
     this.#finish(1);
   }
 }

@@ -3,7 +3,7 @@ import type { BackupPart } from '../core/replica/types.ts';
 import type { BackupDirectory } from './backup-directory.ts';
 import type { LogLine } from './replica-log.ts';
 
-/** After a failure, the next try comes no later than this, ms. */
+/** Maximum retry delay after a failure. */
 const retryMsMax = 5 * 60_000;
 
 export interface ScheduledBackupsOptions {
@@ -12,11 +12,11 @@ export interface ScheduledBackupsOptions {
   readonly clock: Clock;
   readonly read: () => AsyncIterable<BackupPart>;
   readonly tell: (line: LogLine) => void;
-  /** Called with the time of the last good one, Unix ms. */
+  /** Called with the time of the last successful backup, Unix ms. */
   readonly onNewest: (timeMs: number) => void;
 }
 
-/** Writes a backup whenever the newest one is old enough, also if an earlier start has written that. */
+/** Writes a backup whenever the newest one is old enough, even if that one predates a restart. */
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
   readonly #running: Promise<void>;
@@ -35,7 +35,7 @@ export class ScheduledBackups {
     return this.#error;
   }
 
-  /** The member must refuse to go on with a backup by now. */
+  /** The member must already have aborted any backup in progress. */
   async stop(): Promise<void> {
     this.#isOver = true;
     this.#wake();
@@ -44,7 +44,7 @@ export class ScheduledBackups {
 
   async #run(): Promise<void> {
     const { clock, directory, everyMs, onNewest, tell } = this.#options;
-    // If the directory cannot be read, the first try to write says so.
+    // If the directory is unreadable, the first write reports it.
     const newestMs = await directory.newestMs(clock.wallMs()).catch(() => undefined);
     if (newestMs !== undefined) onNewest(newestMs);
     let waitMs = newestMs === undefined ? 0 : Math.max(0, newestMs + everyMs - clock.wallMs());

@@ -9,11 +9,11 @@ export interface StartRoomOptions {
   readonly clock: Clock;
   /** Called once, if the start has to wait. */
   readonly onWait: (facts: { readonly freeBytes: number; readonly neededBytes: number }) => Promise<void>;
-  /** The member is to stop: nobody waits any more. */
+  /** True once the member is stopping, which cancels the wait. */
   readonly isOver: () => boolean;
 }
 
-/** Resolves once a start has the room that it needs. If that is missing, the reserve is given up first. */
+/** Resolves once there is enough free disk space to start. Releases the reserve before it waits. */
 export async function awaitStartRoom({ disk, clock, onWait, isOver }: StartRoomOptions): Promise<void> {
   const space = new DiskSpace(disk);
   for (let hasWaited = false; !isOver(); ) {

@@ -17,15 +17,15 @@ export interface StoppedMember {
   readonly storage: ReplicaStorage;
   /** @throws StorageError if this member cannot be the first of the new cluster. */
   readonly check: (former: FormerState) => void;
-  /** As `makeNewCluster`, for the member of the configuration. The new data takes its place when `use` has ended. */
+  /** Calls `makeNewCluster` for the configured member. The new data is swapped in after `use` returns. */
   readonly begin: (former: FormerState, revokesTokens: boolean) => Promise<NewCluster>;
 }
 
 /**
- * Lends the data directory of a configuration, which no member uses meanwhile.
+ * Runs `use` with exclusive access to the configured data directory.
  *
- * @param isDryRun Lends a copy instead.
- * @throws StorageError 'refused' if the member runs, or the directory belongs to another user.
+ * @param isDryRun Works on a copy instead.
+ * @throws StorageError 'refused' if the member is running, or the directory belongs to another user.
  */
 export async function withStoppedMember<R>(
   config: MemberConfig,

@@ -1,7 +1,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Endpoint } from '../core/replica/consensus/thread-link.ts';
 
-/** An end over a port to another thread. */
+/** Wraps a MessagePort as an Endpoint. */
 export function portEndpoint(port: MessagePort, close: () => void): Endpoint {
   return {
     post: (message, transfer) => port.postMessage(message, transfer),

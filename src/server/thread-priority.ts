@@ -25,7 +25,7 @@ export function raiseThreadPriority(): boolean {
 /** The text for the log. */
 export function priorityText(isRaised: boolean): string {
   return isRaised
-    ? 'the thread that holds elections runs before others of the same service or container'
+    ? 'raised the priority of the consensus thread'
     : 'the thread that holds elections waits for its turn like any other: on a busy machine raise the limit on nice ' +
         `values to ${niceLimit} (systemd: LimitNICE=${consensusNice}; containers: ulimits)`;
 }

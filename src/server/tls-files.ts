@@ -24,7 +24,7 @@ export interface TlsFilesOptions {
   readonly onRenewed: (expiresMs: number) => void;
 }
 
-/** How often the files are read, ms: nothing else tells of a renewal on every file system. */
+/** The files are polled, since change notifications do not work on every file system. */
 const lookEveryMs = 5_000;
 
 /** The certificates of a member on its disk. Renewed files are used without a restart. */
@@ -82,7 +82,7 @@ export class TlsFiles implements TlsSource {
       for (const listener of this.#listeners) listener();
       onRenewed(expiresMs);
     } catch (error) {
-      // Half of the files may be new: the next look finds the rest.
+      // The renewal may be half done; the next poll picks up the remaining files.
       const refused = error instanceof Error ? error : new Error(String(error));
       if (refused.message !== this.#refusal) onRefused(refused);
       this.#refusal = refused.message;
@@ -100,13 +100,13 @@ export async function expiryOf(paths: TlsPaths, memberId: string): Promise<numbe
   return expiresMs;
 }
 
-/** OpenSSL trusts an authority only together with those above it, up to one that has signed itself. */
+/** OpenSSL trusts a CA only with its full chain up to a self-signed root. */
 function refuseLooseEnd(authorities: readonly string[], path: string): void {
   const all = authorities.map((pem) => new X509Certificate(pem));
   const loose = all.find((one) => !all.some((other) => one.checkIssued(other)));
   if (loose === undefined) return;
   const name = (text: string): string => text.replaceAll('\n', ', ');
-  const text = `has the authority ${name(loose.subject)} without the one that signed it; add ${name(loose.issuer)}`;
+  const text = `has the CA ${name(loose.subject)} without its issuer; add ${name(loose.issuer)}`;
   throw new StorageError('refused', path, text);
 }
 
@@ -148,7 +148,7 @@ function checked(
   };
   const named = memberIn(certificate.subjectAltName);
   if (named !== memberId) {
-    const found = named === undefined ? 'names no member' : `is that of member ${named}`;
+    const found = named === undefined ? 'names no member' : `belongs to member ${named}`;
     refuse(paths.certificate, `${found}; this member needs one with the URI ${memberUri(memberId)}`);
   }
   try {
@@ -161,13 +161,13 @@ function checked(
   const isSigned = memberAuthorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey));
   if (!isSigned) {
     const issuer = certificate.issuer.replaceAll('\n', ', ');
-    refuse(paths.certificate, `is signed by none of the authorities in ${paths.memberCa}; add that of ${issuer} there`);
+    refuse(paths.certificate, `is not signed by any CA in ${paths.memberCa}; add the CA ${issuer} there`);
   }
   const material = { certificate: texts.certificate, key: texts.key, memberAuthorities, clientAuthorities };
   return { material, expiresMs: Date.parse(certificate.validTo) };
 }
 
-/** Each certificate of a file. OpenSSL takes a cut or empty file without a word. */
+/** Splits and validates a PEM file, since OpenSSL silently accepts a truncated or empty one. */
 export function certificatesIn(text: string, path: string): readonly string[] {
   const parts = pemParts(text);
   if (parts.length === 0) throw new StorageError('refused', path, 'holds no certificate in PEM format');
@@ -178,7 +178,7 @@ export function certificatesIn(text: string, path: string): readonly string[] {
       throw new StorageError(
         'refused',
         path,
-        `certificate ${i + 1} of ${parts.length} cannot be read; is the file cut off?`,
+        `certificate ${i + 1} of ${parts.length} cannot be read; is the file truncated?`,
       );
     }
   }

@@ -39,23 +39,23 @@ export interface WebServerOptions {
     | 'view'
     | 'writes'
   >;
-  /** Of Rollcall. */
+  /** The Rollcall version. */
   readonly version: string;
   readonly clusterName: string;
   readonly clock: Clock;
   /** Undefined: no TLS. */
   readonly tls: ClientTlsOptions | undefined;
-  /** Undefined: tokens of others are not accepted. */
+  /** If undefined, external JWTs are not accepted. */
   readonly jwt: JwtVerifier | undefined;
   readonly isOwnName: ForeignPagesOptions['isOwnName'];
-  /** Called if an answer could not be made. */
+  /** Called when a request fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
 
-/** Each query that waits for a change holds one. */
+/** Each blocking query holds a connection. */
 export const webConnectionsMax = 6_000;
 
-/** The HTTP port `listen.web`: what it shows of services depends on the rights of the caller. */
+/** The HTTP server for `listen.web`. Responses depend on the caller's permissions. */
 export function webServer(options: WebServerOptions): HttpServer {
   const { member, clock, clusterName, tls, jwt, isOwnName, onError, version } = options;
   const { access, clusters, config, keys, quotas, registry, replica, traffic, view, writes } = member;
@@ -131,12 +131,12 @@ function localCalls({ clock, member }: WebServerOptions, credentials: Credential
   };
 }
 
-/** Loaded with the first request too. */
+/** The Consul API is loaded on its first request. */
 function consulRoute(options: ConsulOptions): Route {
   let loaded: Promise<ConsulFront> | undefined;
   return {
     path: '/v1/',
-    text: "Consul's interface: docs/consul.md says what works",
+    text: "Consul's HTTP API: docs/consul.md says what works",
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
     tokenOf: givenToken,
@@ -147,7 +147,7 @@ function consulRoute(options: ConsulOptions): Route {
   };
 }
 
-/** Loaded with the first request: their packages would add to the start of every member. */
+/** The JSON API is loaded on its first request, since its dependencies would slow down startup. */
 function jsonRoutes(options: JsonFrontOptions): readonly Route[] {
   let loaded: Promise<JsonFront> | undefined;
   const front = (): Promise<JsonFront> => {
@@ -169,13 +169,13 @@ function jsonRoutes(options: JsonFrontOptions): readonly Route[] {
     {
       path: documentPath,
       methods,
-      text: 'describes the paths below /api/v1/, for tools',
+      text: 'the OpenAPI document for /api/v1/',
       byAnyName: 'anybody',
       answer: async (request) => (await front()).api.answer(request),
     },
     {
       path: '/api/v1/',
-      text: 'every call with JSON',
+      text: 'the JSON API',
       byAnyName: 'programs',
       refusal: problemPage,
       isPrefix: true,

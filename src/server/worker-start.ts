@@ -47,7 +47,7 @@ function startWorker(): Worker {
 function startProgram(name: 'consensus' | 'reader', workerData?: string): Worker {
   // Relative to the parent folder: this module is also bundled into a program in a sibling folder.
   const program = JSON.stringify(join(import.meta.dirname, `../server/${name}-worker.cjs`));
-  // As text, since a thread of the executable can `require` no file.
+  // Passed as source text, since a worker in the single executable cannot `require` files.
   const source = readPackageFile(join(import.meta.dirname, '../base/system-program.cjs')).toString('latin1');
   const loader = `((module, __filename) => {${source}\nreturn module.exports;})({}, ${program})`;
   // The options of this process are only for the main program.

@@ -3,9 +3,8 @@ import { dirname, resolve } from 'node:path';
 import { readOnlyCodes } from '../core/storage/disk/make-directories.ts';
 
 /**
- * Where a member writes what its configuration names; '': nowhere. A relative path begins in the folder of the
- * configuration. If the member cannot write there, as in containers and under systemd, the path begins in the data
- * directory.
+ * Resolves a configured output path; '' stays ''. A relative path is based on the configuration file's folder, or on
+ * the data directory if that folder is read-only, as in containers and under systemd.
  */
 export function writtenPath(written: string, folder: string, dataDirectory: string): string {
   if (written === '') return '';
@@ -13,7 +12,7 @@ export function writtenPath(written: string, folder: string, dataDirectory: stri
   return readOnlyCodes.has(refusalOf(path)?.code) ? resolve(dataDirectory, written) : path;
 }
 
-/** Why the audit log cannot be written; undefined: it can. Creates nothing. */
+/** Returns why the audit log cannot be written, or undefined if it can. Creates nothing. */
 export function auditProblem(file: string, dataDirectory: string): string | undefined {
   // The member makes its data directory when it starts.
   if (file === '' || (dirname(file) === dataDirectory && !existsSync(dataDirectory))) return undefined;
@@ -21,7 +20,7 @@ export function auditProblem(file: string, dataDirectory: string): string | unde
   return refusal && `the audit log cannot be written: ${refusal.message}`;
 }
 
-/** The same for the directory of backups, which the member makes with those above it. */
+/** Returns why the backup directory cannot be written. The member creates it and its parents as needed. */
 export function backupProblem(directory: string): string | undefined {
   if (directory === '') return undefined;
   let nearest = directory;
@@ -31,7 +30,7 @@ export function backupProblem(directory: string): string | undefined {
   return refusal && `backups cannot be written: ${refusal.message}`;
 }
 
-/** The same for the data directory. */
+/** Returns why the data directory cannot be written. */
 export function dataProblem(directory: string): string | undefined {
   const refusal = existsSync(directory) ? refusalAt(directory) : undefined;
   return refusal && `you cannot write there: ${refusal.message}`;

@@ -9,7 +9,7 @@ import { needsQuotes } from './config-fields.ts';
 /** A larger file is not a configuration. */
 const fileBytesMax = 1024 * 1024;
 
-/** A problem between several keys, and the key to report it at. */
+/** A conflict between several keys, and the key at which to report it. */
 export interface ConfigProblem {
   readonly path: readonly (string | number)[];
   readonly text: string;
@@ -17,15 +17,15 @@ export interface ConfigProblem {
 
 export interface ConfigGroup {
   readonly raw: object;
-  /** To say where a problem is. */
+  /** Maps a problem to its line in the file. */
   readonly document: YamlDocument;
 }
 
 /**
- * The keys of a configuration file.
+ * Parses the top-level keys of a configuration file.
  *
- * @param hostName What `${HOSTNAME}` stands for.
- * @param example A file that has all keys.
+ * @param hostName The value of `${HOSTNAME}`.
+ * @param example An example file that lists all keys.
  * @throws FileError
  */
 export function readGroup(text: string, file: string, hostName: string, example: string): ConfigGroup {
@@ -40,7 +40,10 @@ export function readGroup(text: string, file: string, hostName: string, example:
   return { raw, document };
 }
 
-/** With `${HOSTNAME}` one file can serve all members. The data directory knows all variables, and its old path. */
+/**
+ * Expands `${HOSTNAME}`, so that all members can share one file. Skips `dataDirectory`, which has its own expansion and
+ * needs the literal path.
+ */
 function withHostname(value: unknown, name: string, key: string = ''): unknown {
   if (typeof value === 'string') return key === 'dataDirectory' ? value : value.replaceAll('${HOSTNAME}', name);
   if (Array.isArray(value)) return value.map((each) => withHostname(each, name));
@@ -48,7 +51,7 @@ function withHostname(value: unknown, name: string, key: string = ''): unknown {
   return Object.fromEntries(Object.entries(value).map(([each, below]) => [each, withHostname(below, name, each)]));
 }
 
-/** Each problem that the schema has found, with what to write instead. */
+/** Converts schema errors to problems, each with a suggested fix. */
 export function problemsOf(error: z.ZodError, document: YamlDocument, schema: z.ZodObject): ConfigProblem[] {
   return error.issues.flatMap((issue): ConfigProblem[] => {
     const path = issue.path.map((part) => (typeof part === 'number' ? part : String(part)));
@@ -69,7 +72,7 @@ export function problemsOf(error: z.ZodError, document: YamlDocument, schema: z.
 }
 
 /**
- * @param example To copy if there is no file.
+ * @param example The example file to suggest if the file is missing.
  * @throws FileError
  */
 export async function readConfigText(file: string, workingDirectory: string, example: string): Promise<string> {

@@ -9,10 +9,10 @@ export interface HostPort {
   readonly port: number;
 }
 
-/** Checks a value of the file, and returns it or a problem for people. */
+/** Validates a value from the file. Returns the parsed value or a human-readable problem. */
 type Check<T> = (value: unknown) => T | WrongValue;
 
-/** Why a value is refused, and what to write instead. */
+/** Why a value is rejected, and what to write instead. */
 class WrongValue {
   readonly text: string;
 
@@ -71,21 +71,21 @@ export function flag() {
   );
 }
 
-/** From 0 to 100, also with a fraction. */
+/** A number from 0 to 100, which may be fractional. */
 export function percentage() {
   return leaf((value): number | WrongValue =>
     typeof value === 'number' && value >= 0 && value <= 100 ? value : refused(value, 'write 0 to 100, such as 0.5'),
   );
 }
 
-/** Where a collector takes OTLP over HTTP; '': nowhere. The standard path is added if there is none. */
+/** The OTLP/HTTP URL of a collector, or '' for none. Adds the standard path if the URL has none. */
 export function collectorUrl() {
   return leaf((value): string | WrongValue => {
     if (value === '') return value;
     const url = typeof value === 'string' && URL.canParse(value) ? new URL(value) : undefined;
     // The value is not shown: it may hold a password.
     if (url === undefined || !/^https?:$/.test(url.protocol)) {
-      return new WrongValue('is no address of a collector; write it as "http://127.0.0.1:4318"');
+      return new WrongValue('is not a collector URL; write it as "http://127.0.0.1:4318"');
     }
     if (url.pathname === '/') url.pathname = '/v1/traces';
     return url.href;
@@ -100,17 +100,17 @@ export function choice<const Word extends string>(words: readonly Word[]) {
   });
 }
 
-/** Index and hash of an entry of the log, as the log of a member names it. */
+/** Index and hash of a Raft log entry, in the format used in log messages. */
 export function entryName() {
   return leaf((value): { readonly index: number; readonly hash: string } | WrongValue => {
     const [, index = '', hash = ''] =
       (typeof value === 'string' && /^([1-9]\d{0,14}):([0-9a-f]{16})$/.exec(value)) || [];
     if (hash !== '') return { index: Number(index), hash };
-    return refused(value, 'write index and hash as the log of the member names them, such as 1234:0123456789abcdef');
+    return refused(value, 'write the index and hash from the log message, such as 1234:0123456789abcdef');
   });
 }
 
-/** Marks a number, true or false instead of a text: the message needs the value as it is written in the file. */
+/** Marks a number or boolean where a string was expected. The message needs the literal text from the file. */
 export const needsQuotes = 'needs quotes';
 
 function isUnquoted(value: unknown): boolean {
@@ -119,7 +119,7 @@ function isUnquoted(value: unknown): boolean {
 
 const idPattern = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
 
-/** A text of some form. */
+/** A string that matches the pattern. */
 export function matching(pattern: RegExp, instead: string) {
   return leaf((value): string | WrongValue => {
     if (typeof value === 'string' && pattern.test(value)) return value;
@@ -131,7 +131,7 @@ export function memberId() {
   return matching(idPattern, 'write 1 to 64 of a-z, 0-9 and "-", without "-" at either end, such as "a"');
 }
 
-/** As Consul allows it for a datacenter. */
+/** Follows Consul's rules for datacenter names. */
 export function clusterName() {
   return matching(/^[a-z0-9_-]{1,64}$/, 'write 1 to 64 of a-z, 0-9, "_" and "-", such as "eu-west"');
 }
@@ -140,12 +140,12 @@ export function directory() {
   return path(1, 'write the path of a directory, such as ".rollcall/a"');
 }
 
-/** Empty: none. */
+/** A directory path, or '' for none. */
 export function optionalDirectory() {
   return path(0, 'write the path of a directory, such as "backups"');
 }
 
-/** Empty: none. */
+/** A file path, or '' for none. */
 export function file() {
   return path(0, 'write the path of a file, such as "a.crt"');
 }
@@ -158,7 +158,7 @@ function path(unitsMin: number, instead: string) {
   });
 }
 
-/** Milliseconds, in the file as `6h`; `min` and `max` are written alike. */
+/** A duration such as `6h`, parsed to milliseconds. `min` and `max` use the same notation. */
 export function duration(min: string, max: string) {
   const [msMin = 0, msMax = 0] = [min, max].map(durationOf);
   return leaf((value): number | WrongValue => {
@@ -172,7 +172,7 @@ export function duration(min: string, max: string) {
 export function network() {
   return leaf((value): Network | WrongValue => {
     const parsed = typeof value === 'string' ? parseNetwork(value) : undefined;
-    return parsed ?? refused(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
+    return parsed ?? refused(value, 'write a network in CIDR notation, such as "10.0.0.0/8"');
   });
 }
 
@@ -181,7 +181,7 @@ export function listenAddress() {
   return leaf((value) => parsedAddress(value, 0));
 }
 
-/** The same; empty: none. */
+/** An address to listen on, or '' for none. */
 export function optionalListenAddress() {
   return leaf((value): HostPort | '' | WrongValue => (value === '' ? value : parsedAddress(value, 0)));
 }
@@ -209,7 +209,7 @@ function parsedAddress(value: unknown, portMin: number): HostPort | WrongValue {
   return refused(value, `write host:port with a port of ${portMin} to ${portMax}, such as 127.0.0.1:7400`);
 }
 
-/** Of RFC 1123, and with "_", which Compose and others put into the names of containers. */
+/** An RFC 1123 label, plus "_", which Compose and other tools use in container names. */
 const hostLabel = /^[a-zA-Z0-9_](?:[a-zA-Z0-9_-]{0,61}[a-zA-Z0-9_])?$/;
 const hostUnitsMax = 253;
 

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 
-/** Variables by their names. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface DataDirectory {

@@ -7,10 +7,10 @@ import {
 } from '@bufbuild/protobuf/wkt';
 
 /**
- * Reads the proto files of a service as its server has sent them. Servers leave out what their own language does not
- * need: those of Node the packages of types and the imports, those of Python the names in JSON.
+ * Builds a type registry from the proto descriptors that a server sent. Servers omit what their language does not need:
+ * Node servers omit type packages and imports, Python servers omit JSON names.
  *
- * @throws Error if something else is missing.
+ * @throws Error if anything else is missing.
  */
 export function typesIn(files: readonly FileDescriptorProto[]): FileRegistry {
   new Repair(files).run();
@@ -20,7 +20,7 @@ export function typesIn(files: readonly FileDescriptorProto[]): FileRegistry {
 /** Completes proto files in place. */
 class Repair {
   readonly #files: readonly FileDescriptorProto[];
-  /** The file of each type, by the full name with a dot in front. */
+  /** The file that declares each type, keyed by fully qualified name with a leading dot. */
   readonly #owners = new Map<string, FileDescriptorProto>();
 
   constructor(files: readonly FileDescriptorProto[]) {
@@ -31,7 +31,7 @@ class Repair {
   run(): void {
     const present = new Set(this.#files.map(({ name }) => name));
     for (const file of this.#files) {
-      // What nothing uses may be missing.
+      // Unused imports may be missing.
       file.dependency = file.dependency.filter((name) => present.has(name));
       const fullName = (name: string, scope: string): string => this.#fullName(name, scope, file);
       for (const [scope, type] of typesOf(file)) {
@@ -48,7 +48,7 @@ class Repair {
     }
   }
 
-  /** Looks for a type from the inside out, as protoc does, and imports its file. */
+  /** Resolves a type name from the innermost scope outwards, as protoc does, and imports its file. */
   #fullName(name: string, from: string, file: FileDescriptorProto): string {
     let found = name;
     for (let scope = from; !found.startsWith('.'); scope = scope.slice(0, scope.lastIndexOf('.'))) {

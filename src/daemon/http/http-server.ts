@@ -12,21 +12,21 @@ import { sendPage } from './send-page.ts';
 
 export interface HttpServerOptions {
   readonly routes: readonly Route[];
-  /** Called for each request first. Rejects with RollcallError to refuse it. Undefined route: there is none. */
+  /** Runs before each request, and rejects it with RollcallError. `route` is undefined for an unknown path. */
   readonly admit?: (request: IncomingMessage, route: Route | undefined) => Promise<void>;
   readonly clock: Clock;
   readonly limits?: HttpLimits;
-  /** Default: its quotas are in no metrics. */
+  /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
   /** Default: plaintext only. Callers need no certificate. */
   readonly tls?: ClientTlsOptions | undefined;
   /** Only with `tls`: called for each connection before its first request, also for one in plaintext. */
   readonly onConnection?: ((socket: Socket) => void) | undefined;
-  /** Called if an answer could not be made. */
+  /** Called when a request fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
 
-/** Limits what clients can make the HTTP port hold. */
+/** Limits on the resources that clients can hold on the HTTP port. */
 export interface HttpLimits {
   /** Default 256. */
   readonly connectionsMax: number;
@@ -39,7 +39,7 @@ export interface HttpLimits {
   readonly requestTimeoutMs: number;
   /** Between two requests. Default 15 s, the usual interval of a scrape. */
   readonly keepAliveTimeoutMs: number;
-  /** Silence of a client that sends a request or reads an answer. Default 20 s. */
+  /** Idle timeout while a client sends a request or reads a response. Default 20 s. */
   readonly socketTimeoutMs: number;
 }
 
@@ -56,7 +56,7 @@ export const httpLimits: HttpLimits = {
 /** How often connections without complete headers are checked. */
 const timeoutCheckMs = 1_000;
 
-/** Refusals of a request that is well-formed. */
+/** Status codes with which a well-formed request can be rejected. */
 const refusals: ReadonlySet<StatusCode> = new Set([
   'UNAUTHENTICATED',
   'PERMISSION_DENIED',
@@ -114,7 +114,7 @@ export class HttpServer {
     });
   }
 
-  /** Lets answers finish, for `graceMs` at most, then cuts what is left. */
+  /** Lets responses in flight finish for up to `graceMs`, then closes the remaining connections. */
   stop(graceMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(graceMs, () => this.#server.closeAllConnections());
@@ -130,7 +130,7 @@ export class HttpServer {
     const { clock, limits = httpLimits, onError, routes } = this.#options;
     const [path = ''] = (request.url ?? '').split('?', 1);
     const route = routes.find((each) => (each.isPrefix === true ? path.startsWith(each.path) : each.path === path));
-    // While the member works on a call, such as one that waits for a lock, silence is no fault of the client.
+    // No idle timeout while the member handles the call, which may be waiting for a lock.
     request.socket.setTimeout(0);
     try {
       await sendPage(await this.#page(request, route), response, clock, limits.socketTimeoutMs);
@@ -163,7 +163,7 @@ export class HttpServer {
   }
 }
 
-/** Undefined: no request could be refused for this, so it is an error of ours. */
+/** Returns undefined if the error is an internal error rather than a rejection. */
 function refusalPage({ code, message, retryAfterMs }: RollcallError): Page | undefined {
   if (!refusals.has(code)) return undefined;
   const status = httpStatuses[code];

@@ -3,13 +3,13 @@ import { jsonType, type Page, type Route } from './routes.ts';
 export interface OperatingRoutesOptions {
   /** Metrics in the text format of Prometheus, and its media type. */
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
-  /** With further facts for people and programs. */
+  /** The result may have more fields, which are included in the response. */
   readonly health: () => { readonly serving: boolean };
-  /** Whether callers may be sent here, also if it serves only some calls. Default: there is no path for that. */
+  /** Whether the process should receive traffic, even if it serves only some calls. Default: no readiness route. */
   readonly isReady?: () => boolean;
 }
 
-/** Metrics and health of a process, for everybody: nothing in them is of clients. */
+/** Metrics and health routes. They need no authentication because they expose no client data. */
 export function operatingRoutes({ metrics, health, isReady }: OperatingRoutesOptions): readonly Route[] {
   /** The current scrape, which concurrent requests share. */
   let scrape: Promise<string> | undefined;
@@ -33,7 +33,7 @@ export function operatingRoutes({ metrics, health, isReady }: OperatingRoutesOpt
     ...(isReady === undefined ? [] : [readyRoute(health, isReady)]),
     {
       path: '/livez',
-      text: '200 while the process answers',
+      text: '200 while the process responds',
       answer: () => ({ status: 200, contentType: jsonType, body: '{"status":"live"}\n' }),
     },
   ];
@@ -42,7 +42,7 @@ export function operatingRoutes({ metrics, health, isReady }: OperatingRoutesOpt
 function readyRoute(health: OperatingRoutesOptions['health'], isReady: () => boolean): Route {
   return {
     path: '/readyz',
-    text: 'the same as /healthz, but also 200 while this member answers stale reads without a leader',
+    text: 'the same as /healthz, but also 200 while this member serves stale reads without a leader',
     answer: () => ({ ...healthPage(health()), status: isReady() ? 200 : 503 }),
   };
 }

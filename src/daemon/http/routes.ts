@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import type { RollcallError } from '../../base/errors.ts';
 
-/** What an HTTP port answers to a request. */
+/** An HTTP response. */
 export interface Page {
   readonly status: number;
   readonly contentType: string;
-  /** Pieces are made as fast as the client reads them. */
+  /** Chunks of an iterable are produced only as fast as the client reads them. */
   readonly body: string | Uint8Array | AsyncIterable<string>;
   readonly headers?: Readonly<Record<string, string>>;
   /** Called once when the response is sent or its connection is closed, even if the body was never read. */
@@ -15,26 +15,26 @@ export interface Page {
 /** A path of an HTTP port. */
 export interface Route {
   readonly path: string;
-  /** It answers all paths that begin like this. */
+  /** The route matches every path with this prefix. */
   readonly isPrefix?: boolean;
   /** Default: GET and HEAD. */
   readonly methods?: readonly string[];
-  /** What is there, for the list that an unknown path gets. */
+  /** Description for the list of routes in a 404 response. */
   readonly text: string;
-  /** Throws RollcallError to refuse the request. */
+  /** Throws RollcallError to reject the request. */
   readonly answer: (request: IncomingMessage) => Page | Promise<Page>;
-  /** How it tells a refusal; undefined: the error is no refusal. Default: as text. */
+  /** Renders a rejection, or returns undefined for an internal error. Default: plain text. */
   readonly refusal?: (error: RollcallError) => Page | undefined;
   /**
-   * Who needs no token if they call the member by a host name that it does not know: `anybody`, since no right is at
-   * stake; or `programs`, that is whoever does not look like a page in a browser. Default: nobody.
+   * Who may use an unknown host name without a token: `anybody`, for routes that need no permission, or `programs`,
+   * meaning callers that do not look like a browser page. Default: nobody.
    */
   readonly byAnyName?: 'anybody' | 'programs';
-  /** Where a token is, if not in the header `Authorization`. */
+  /** Extracts a token that is not in the `Authorization` header. */
   readonly tokenOf?: (request: IncomingMessage) => string | undefined;
 }
 
-/** Describes the JSON interface. */
+/** Path of the OpenAPI document for the JSON API. */
 export const documentPath = '/api/v1/openapi.json';
 
 export const jsonType = 'application/json; charset=utf-8';

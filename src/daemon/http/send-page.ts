@@ -6,7 +6,7 @@ import type { Page } from './routes.ts';
  * Sends a response as fast as its client reads. Resolves when it is sent, or the connection is closed. Rejects if the
  * body fails; before its first piece, nothing is sent.
  *
- * @param stallMs The socket times out if the client reads nothing for so long.
+ * @param stallMs The socket times out if the client reads nothing for this long.
  */
 export async function sendPage(page: Page, response: ServerResponse, clock: Clock, stallMs: number): Promise<void> {
   const { body, onClosed } = page;

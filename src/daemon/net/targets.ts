@@ -2,7 +2,7 @@ import { isIPv4 } from 'node:net';
 import { must } from '../../base/assert.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
 
-/** Why a member does not check an address, for people. */
+/** Human-readable reason why an address may not be health-checked. */
 export type TargetProblem =
   | 'not an IP address'
   | 'unspecified address'
@@ -18,16 +18,16 @@ export type TargetProblem =
 export interface TargetRules {
   /** Where members listen, as IP addresses. */
   readonly listening: readonly { readonly address: string; readonly port: number }[];
-  /** For members that listen on loopback alone: only they and the services on the same machine meet there. */
+  /** True for members that listen only on loopback, since all their clients are on the same machine. */
   readonly allowsLoopback: boolean;
-  /** Empty: all. */
+  /** Allowed networks; empty allows all. */
   readonly networks: readonly Network[];
 }
 
-/** Words of 32 bits: one of an IPv4 address, four of an IPv6 address. */
+/** 32-bit words: one for an IPv4 address, four for an IPv6 address. */
 type Words = readonly number[];
 
-/** All addresses that begin with the same bits. */
+/** A CIDR range. */
 export interface Network {
   readonly words: Words;
   readonly masks: Words;
@@ -63,10 +63,8 @@ function within(problem: TargetProblem | undefined, networks: readonly string[])
 }
 
 /**
- * Says why a member must not connect to an address, which anyone who registers an instance can choose. Judge what the
- * lookup of a name returned, and connect to exactly that.
- *
- * @returns Undefined: it may.
+ * Returns why a member must not connect to an address, or undefined if it may. Anyone who registers an instance can
+ * choose the address. Check the result of the DNS lookup, and connect to exactly that address.
  */
 export function targetProblem(address: string, port: number, rules: TargetRules): TargetProblem | undefined {
   const words = wordsOf(address);
@@ -83,8 +81,8 @@ export function targetProblem(address: string, port: number, rules: TargetRules)
 }
 
 /**
- * A network in CIDR notation; without a length, a single address. Undefined if it is none, if it has bits beyond its
- * length, or if it names IPv4 addresses in an IPv6 notation.
+ * Parses CIDR notation; without a prefix length, a single address. Returns undefined if the text is invalid, has host
+ * bits set, or writes IPv4 addresses in IPv6 notation.
  */
 export function parseNetwork(text: string): Network | undefined {
   const [, address = '', lengthText] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
@@ -101,7 +99,7 @@ export function isWithin(address: string, networks: readonly Network[]): boolean
   return words !== undefined && networks.some((network) => covers(network, words));
 }
 
-/** A word that begins with so many ones. */
+/** A 32-bit mask with this many leading ones. */
 function maskOf(ones: number): number {
   if (ones <= 0) return 0;
   return ones >= 32 ? 0xffffffff : (0xffffffff << (32 - ones)) >>> 0;
@@ -119,7 +117,7 @@ function isSame(one: Words | undefined, other: Words): boolean {
   return one?.length === other.length && one.every((word, i) => word === other[i]);
 }
 
-/** An IPv6 address that leads to an IPv4 address is read as that. */
+/** An IPv6 address that embeds an IPv4 address is treated as the IPv4 address. */
 function wordsOf(address: string): Words | undefined {
   const bytes = addressBytes(address);
   if (bytes === undefined) return undefined;

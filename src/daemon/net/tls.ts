@@ -4,7 +4,7 @@ import { createServer, type Server, TLSSocket } from 'node:tls';
 import { isLoopback } from '../../base/net/loopback.ts';
 import type { Clock } from '../../base/clock.ts';
 
-/** The certificate of a member, and the authorities that it trusts, as PEM. Each authority is one certificate. */
+/** A member's certificate and trusted CAs, as PEM. Each CA entry is one certificate. */
 export interface TlsMaterial {
   readonly certificate: string;
   readonly key: string;
@@ -20,10 +20,9 @@ export interface TlsSource {
 }
 
 /**
- * Calls `listener` when the authorities of these callers change. Members also call the port for clients.
+ * Calls `listener` when the CAs for these callers change. Member CAs also apply to the client port.
  *
- * @param listener `isWithdrawn`: an authority was removed. Open connections still have the identity that it had
- * confirmed.
+ * @param listener `isWithdrawn` means that a CA was removed. Open connections still have the identity it certified.
  */
 export function onAuthorities(
   source: TlsSource,
@@ -51,7 +50,7 @@ export interface TlsOptions {
   readonly allowsPlaintext: boolean;
 }
 
-/** Time limit for the handshake of a caller, ms. */
+/** TLS handshake timeout. */
 const handshakeMsMax = 5_000;
 
 /** The first byte of a TLS connection. */
@@ -71,8 +70,8 @@ export interface TlsDoorOptions {
 }
 
 /**
- * Makes the TLS handshake on connections that another server has accepted. When an authority is withdrawn, it closes
- * its connections. The callers reconnect, and must have a certificate of a remaining authority.
+ * Performs the TLS handshake on connections that another server accepted. Closes them when a CA is removed, so that
+ * callers must reconnect with a certificate from a remaining CA.
  */
 export class TlsDoor {
   readonly #server: Server;
@@ -102,7 +101,7 @@ export class TlsDoor {
     source.onChange(() => this.#server.setSecureContext(context()));
     onAuthorities(source, callers, (isWithdrawn) => {
       for (const socket of this.#sockets) {
-        // A caller without a trusted certificate may have one of the new authority.
+        // An untrusted caller may have a certificate from the new CA.
         if (isWithdrawn || (socket instanceof TLSSocket && !socket.authorized)) socket.destroy();
       }
     });
@@ -147,7 +146,7 @@ export function firstBytes(
 export interface ClientTlsOptions extends TlsOptions {
   /** Clients need no certificate. */
   readonly allowsAnonymous: boolean;
-  /** Plaintext from a loopback address is taken. False: it may come from a proxy. */
+  /** Accepts plaintext from loopback addresses. Set it to false if such traffic may come from a proxy. */
   readonly allowsLocalPlaintext: boolean;
 }
 

@@ -3,16 +3,15 @@ import { Socket } from 'node:net';
 import { destination as fileDestination } from 'pino';
 import type { Clock } from '../../base/clock.ts';
 
-/** Where lines of the log go. */
 export interface LogDestination {
-  /** One line with its line break. Never blocks on a pipe or a disk; what finds no room is dropped and counted. */
+  /** Writes one line, including its newline. Never blocks on a pipe or disk: overflow is dropped and counted. */
   write(line: string): void;
   readonly droppedLines: number;
-  /** Resolves when all is written, or after `graceMs`: a reader that has stopped does not keep a process alive. */
+  /** Resolves once flushed, or after `graceMs`, so that a stalled reader cannot keep the process alive. */
   close(graceMs: number): Promise<void>;
 }
 
-/** Lines that wait for their reader, bytes. */
+/** Limit on buffered log output. */
 export const logBufferBytesMax: number = 4 * 1024 * 1024;
 
 /**
@@ -40,7 +39,7 @@ class PipeDestination implements LogDestination {
     this.#clock = clock;
     this.#socket = new Socket({ fd: descriptor, readable: false, writable: true });
     this.#socket.unref();
-    // The reader has gone: the member goes on without a log.
+    // If the reader is gone, the member continues without logging.
     this.#socket.on('error', () => (this.#broken = true));
   }
 
@@ -57,7 +56,7 @@ class PipeDestination implements LogDestination {
     this.#socket.write(line);
   }
 
-  /** All lines of one turn go out at once: a write for each costs more than the line. */
+  /** Batches the lines of one event loop turn: a write costs more than formatting a line. */
   #gather(): void {
     if (this.#isGathering) return;
     this.#isGathering = true;
@@ -87,7 +86,7 @@ class FileDestination implements LogDestination {
     this.#clock = clock;
     this.#file = fileDestination({ dest: descriptor, sync: false, maxLength: logBufferBytesMax });
     this.#file.on('drop', () => (this.#dropped += 1));
-    // A full disk: the data directory has its own way to find out.
+    // Typically a full disk. The storage layer detects that separately.
     this.#file.on('error', () => (this.#dropped += 1));
   }
 

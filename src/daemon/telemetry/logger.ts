@@ -12,31 +12,31 @@ export interface LogOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   /** auto: pretty on a terminal, otherwise json. */
   readonly format: 'auto' | 'json' | 'pretty';
-  /** False: none, also on a terminal. */
+  /** False disables colours even on a terminal. */
   readonly colours?: boolean;
-  /** Goes with every line as `member`. */
+  /** Added to every line as `member`. */
   readonly memberId: string;
   readonly clock: Clock;
   /** Default 1, standard output. */
   readonly descriptor?: 1 | 2;
-  /** In place of a descriptor. */
+  /** Overrides `descriptor`. */
   readonly destination?: LogDestination;
 }
 
 export interface Log {
   readonly logger: Logger;
-  /** Lines that found no room because their reader had stopped. */
+  /** Number of lines dropped because the reader stalled and the buffer was full. */
   droppedLines(): number;
   /** Resolves when all is written, at the latest after `graceMs`. Call it before the process exits. */
   close(graceMs: number): Promise<void>;
 }
 
-/** What a client put into a registration is never logged, whatever object it comes in. */
+/** Fields with client data, which are redacted whatever object contains them. */
 const clientFields = ['metadata', 'spec', 'tags', 'token', 'authorization'];
 
 /**
- * The log of a process: one JSON object a line with `time` (ISO 8601, UTC), `level` (a word), `member` and `msg`, or
- * the same for people. Never blocks on a reader that has stopped: see LogDestination.
+ * Opens the process log: one JSON object per line with `time` (ISO 8601, UTC), `level` (a word), `member` and `msg`, or
+ * a pretty-printed equivalent. Never blocks on a stalled reader: see LogDestination.
  */
 export function openLog(options: LogOptions): Log {
   const { colours = true, descriptor = 1 } = options;
@@ -80,13 +80,13 @@ function prettyOver(target: LogDestination, colorize: boolean): { write(line: st
   return {
     write: (line) => {
       const { caller, ...fields } = JSON.parse(line, shown) as Record<string, unknown>;
-      // pino-pretty takes that name for a place in the source, and puts it before the message.
+      // pino-pretty treats `caller` as a source location and prints it before the message.
       target.write(pretty(caller === undefined ? fields : { ...fields, from: caller }));
     },
   };
 }
 
-/** Texts of others, as they may be put before people; a stack keeps its lines. */
+/** Escapes untrusted strings for display. Stack traces keep their line breaks. */
 function shown(key: string, value: unknown): unknown {
   if (typeof value !== 'string') return value;
   return key === 'stack' ? value.split('\n').map(printable).join('\n') : printable(value);

@@ -11,7 +11,7 @@ import { spanBounds, SpanQueue } from './span-queue.ts';
 
 /** The key `tracing` of members and gateways. */
 export interface TracingSettings {
-  /** Of OTLP over HTTP; '': no tracing. */
+  /** OTLP/HTTP URL; '' disables tracing. */
   readonly endpoint: string;
   readonly samplePercent: number;
   readonly callsPerSecondMax: number;
@@ -33,20 +33,20 @@ const asServer = { kind: spanKinds.server };
 const percentSteps = 1_000_000;
 const propagator = new W3CTraceContextPropagator();
 
-/** Records calls of a member or gateway, and sends their spans to a collector. Registers nothing for the process. */
+/** Traces calls of a member or gateway and exports the spans to a collector. Registers no global state. */
 export class SpanExport implements SpanSource {
   readonly #options: SpanExportOptions;
   readonly #queue: SpanQueue;
   readonly #recording: SpanTools;
   readonly #silent: SpanTools;
-  /** Strangers cannot use up what callers with a credential have. */
+  /** Separate buckets keep anonymous callers from exhausting the rate limit of authenticated ones. */
   readonly #buckets: Readonly<Record<'known' | 'others', TokenBucket>>;
 
   constructor(options: SpanExportOptions) {
     const { clock, onDropped, resource, settings } = (this.#options = options);
     const exporter = new OTLPTraceExporter({ url: settings.endpoint, timeoutMillis: spanBounds.exportMsMax });
     const onFailed = (error: unknown): void =>
-      options.onFailed('the collector takes no spans: start it, or correct tracing.endpoint', error);
+      options.onFailed('cannot export spans: start the collector, or correct tracing.endpoint', error);
     const queue = (this.#queue = new SpanQueue({ exporter, clock, onDropped, onFailed }));
     const toolsOf = (sampler: Sampler): SpanTools => {
       const parts = { sampler, resource: resourceFromAttributes(resource), spanProcessors: [queue] };
@@ -69,16 +69,16 @@ export class SpanExport implements SpanSource {
     const parent = propagator.extract(ROOT_CONTEXT, call, defaultTextMapGetter);
     const flags = trace.getSpanContext(parent)?.traceFlags;
     const isWanted = !isStream && (flags === undefined || (flags & TraceFlags.SAMPLED) !== 0);
-    // A stranger could choose the id of its trace, so chance decides and not the id.
+    // An anonymous caller could choose its trace id, so sampling is random rather than based on the id.
     const decides = isKnown && flags !== undefined;
     if (isWanted && (decides || this.#isDrawn()) && this.#hasRoom(isKnown)) {
       return new CallSpan(this.#recording, name, asServer, parent);
     }
-    // The decision of a known caller still counts for the programs that follow.
+    // An authenticated caller's sampling decision is still propagated downstream.
     return decides ? undefined : new CallSpan(this.#silent, name, asServer, parent);
   }
 
-  /** Sends what waits, for `graceMs` at most. */
+  /** Flushes queued spans for up to `graceMs`. */
   close(graceMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(graceMs, resolve);

@@ -4,12 +4,12 @@ import type { Clock, Timer } from '../../base/clock.ts';
 export const spanBounds = {
   /** Spans that wait for the collector. */
   queuedMax: 4_096,
-  /** Encoding so many takes a few milliseconds, in which nobody else is served. */
+  /** Encoding a full batch blocks the event loop for a few milliseconds. */
   batchMax: 256,
   gatherMs: 500,
-  /** For one export, with the retries of the exporter. */
+  /** Timeout for one export, including the exporter's retries. */
   exportMsMax: 5_000,
-  /** Nothing is recorded for so long after an export has failed. */
+  /** How long recording pauses after a failed export. */
   pauseMs: 10_000,
 } as const;
 
@@ -20,7 +20,7 @@ export interface SpanQueueOptions {
   readonly onFailed: (error: unknown) => void;
 }
 
-/** Sends spans in batches, one at a time. The SDK's own queue does not say what it drops, nor that nobody listens. */
+/** Exports spans one batch at a time. The SDK's own queue reports neither drops nor an unreachable collector. */
 export class SpanQueue implements SpanProcessor {
   readonly #options: SpanQueueOptions;
   #queued: ReadableSpan[] = [];
@@ -32,7 +32,7 @@ export class SpanQueue implements SpanProcessor {
     this.#options = options;
   }
 
-  /** The collector has failed a moment ago. */
+  /** True for a while after a failed export. */
   get isPaused(): boolean {
     return this.#options.clock.monotonicMs() < this.#pausedUntilMs;
   }

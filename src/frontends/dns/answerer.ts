@@ -29,19 +29,19 @@ export interface DnsAnswer {
   readonly bytes: Buffer;
 }
 
-/** How a query has come. */
+/** Source address and transport of a query. */
 export interface Asker {
   readonly address: string;
   readonly isTcp: boolean;
 }
 
-/** A member that has heard no leader for so long does not say that a name is unknown. */
+/** After this long without leader contact, a member no longer returns NXDOMAIN. */
 const staleMs = 15_000;
 const plainUdpBytes = 512;
-/** HAProxy asks for this much, and never changes to TCP. */
+/** HAProxy advertises this size, and never falls back to TCP. */
 const udpBytesMax = 8_192;
 const tcpBytesMax = 65_535;
-/** Labels that say what a name means. */
+/** Reserved labels that determine how a name is interpreted. */
 const markers: ReadonlySet<string> = new Set(['service', 'svc', 'addr', 'ns', 'dc']);
 
 /** Answers queries for the domains of this member from its applied state. It never asks another server. */
@@ -57,7 +57,7 @@ export class DnsAnswerer {
     this.#domains = domains.sort((a, b) => b.length - a.length);
   }
 
-  /** A promise if the first answer of another cluster is on its way. */
+  /** Returns a promise while the first response from a remote cluster is pending. */
   answer(query: Query, asker: Asker): DnsAnswer | Promise<DnsAnswer> {
     const { ednsBytes = plainUdpBytes, labels, problem } = query;
     const domainLabels = this.#domains.find((domain) => endsWith(labels, domain))?.length ?? 0;
@@ -72,7 +72,7 @@ export class DnsAnswerer {
     }
   }
 
-  /** An answer without records. @param isCut Tells the client to ask again over TCP. */
+  /** A response without records. @param isCut Sets the truncation flag, so the client retries over TCP. */
   refusal(query: Query, isCut: boolean): DnsAnswer {
     const response = new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 });
     return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
@@ -105,7 +105,7 @@ export class DnsAnswerer {
     return this.#found(response);
   }
 
-  /** Whether a name only has others below it. A resolver that hears NXDOMAIN for it would not ask for these. */
+  /** Whether a name is an empty non-terminal. After NXDOMAIN, a resolver would not query the names below it. */
   #leadsOn(labels: readonly string[]): boolean {
     const [first = '', second = ''] = labels;
     if (labels.length === 0 || (labels.length === 1 && this.#isCluster(first))) return true;
@@ -120,7 +120,7 @@ export class DnsAnswerer {
     if (!this.#isCluster(named.cluster)) return this.#unknown(response);
     const question = { ...queryOf(named), maybePortless: true };
     const set = view.of(question, { actor: 'dns', origin: address });
-    // A remote may be removed meanwhile: the second answer then says so.
+    // The remote may be removed meanwhile; the second attempt then reports that.
     const again = (): DnsAnswer | Promise<DnsAnswer> => this.answer(query, asker);
     if (view.isPending(question)) return view.known(question).then(again, again);
     if (!view.isOwn(named.cluster)) assertKnown(view.elsewhere(named.cluster, named));
@@ -129,7 +129,7 @@ export class DnsAnswerer {
     if (records.isEmpty) return this.#unknown(response);
     if (view.isOwn(named.cluster)) given.note(named, set.revision);
     const isIncomplete = records.addTo(response, query, `${random.below('order-of-records', 2 ** 32)}`);
-    // Without EDNS a subset is the answer: some forwarders pass on a cut answer without its records.
+    // Without EDNS, return a subset untruncated: some forwarders strip the records from truncated responses.
     const isCut = isIncomplete && !isTcp && (query.ednsBytes !== undefined || response.answers === 0);
     return isCut ? finished(response, 'NOERROR', true) : this.#found(response);
   }

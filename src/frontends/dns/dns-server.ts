@@ -8,25 +8,25 @@ import type { Asker, DnsAnswer, DnsAnswerer } from './answerer.ts';
 import { NetworkBounds } from './network-bounds.ts';
 import { readQuery, type ResponseCode } from './query.ts';
 
-/** How a query has ended: with an answer, or without one because of its network or the bound of that. */
+/** The response code of a query, or why it was not served: an unlisted network, or the rate limit. */
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
 
 export interface DnsServerOptions {
   readonly answerer: Pick<DnsAnswerer, 'answer' | 'failure' | 'refusal'>;
   readonly clock: Clock;
   readonly networks: readonly Network[];
-  /** Of each network, over UDP and again over TCP. */
+  /** Rate limit per network, counted separately for UDP and TCP. */
   readonly queriesPerSecondMax: number;
   readonly onQuery: (outcome: QueryOutcome, address: string) => void;
-  /** A bug has failed a query. */
+  /** Called when a query fails with an internal error. */
   readonly onError: (error: unknown) => void;
-  /** Default: its quotas are in no metrics. */
+  /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
 }
 
 export const dnsLimits = {
   connectionsMax: 1_000,
-  /** A connection ends if it brings no whole query for so long. */
+  /** A connection is closed after this long without a complete query. */
   idleMsMax: 10_000,
   queryBytesMax: 4_096,
 } as const;
@@ -34,10 +34,10 @@ export const dnsLimits = {
 /** With port 0, the port that TCP gets may be taken for UDP. */
 const attemptsMax = 10;
 
-/** Takes DNS queries over UDP and TCP on one port. */
+/** Serves DNS queries over UDP and TCP on one port. */
 export class DnsServer {
   readonly #options: DnsServerOptions;
-  /** Anybody can forge the sender of UDP: that must not use up what real clients get over TCP. */
+  /** UDP source addresses can be spoofed, so UDP must not consume the TCP allowance of real clients. */
   readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkBounds>>;
   readonly #connections = new Set<Socket>();
   readonly #quota: SharedQuota;
@@ -131,7 +131,7 @@ export class DnsServer {
     });
   }
 
-  /** Returns false if the bytes are no query of a listed network. */
+  /** Returns false if the bytes are not a query, or come from an unlisted network. */
   #answer(bytes: Buffer, asker: Asker, send: (answer: Buffer) => void): boolean {
     const { answerer, clock, onError, onQuery } = this.#options;
     const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
@@ -140,7 +140,7 @@ export class DnsServer {
     if (allowance === undefined || query === undefined) return false;
     if (!allowance.isLeft) {
       onQuery('limited', asker.address);
-      // Every second query over UDP is sent to TCP, by an answer that is no larger than itself.
+      // Every second UDP query is redirected to TCP, with a response no larger than the query.
       if (asker.isTcp || this.#limited++ % 2 === 0) send(answerer.refusal(query, !asker.isTcp).bytes);
       return true;
     }
@@ -167,5 +167,5 @@ export class DnsServer {
 }
 
 function ignore(): void {
-  // A client that is gone asks again.
+  // The client retries if it still needs a response.
 }

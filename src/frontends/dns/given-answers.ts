@@ -2,24 +2,24 @@ import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-
 import type { Clock } from '../../base/clock.ts';
 import type { Registry, ServiceName } from '../../core/state-machine/interfaces.ts';
 
-/** The answers about a service since one of its changes. */
+/** The responses sent for a service since one of its changes. */
 interface Given {
-  /** Of the last change of the service at the first of them. */
+  /** The service's revision at the time of the first response. */
   readonly revision: number;
   readonly firstMs: number;
-  /** When the last of them leaves the caches. */
+  /** When the last response expires from resolver caches. */
   untilMs: number;
 }
 
-/** Answers within this time count as the oldest of them, so that a busy service has few entries. */
+/** Responses within this window are merged into the oldest, so that a busy service has few entries. */
 const joinedMs = 250;
 
-/** Remembers how old the answers in the caches of resolvers may be, so that a drain can wait for them. */
+/** Tracks how stale the responses cached by resolvers may be, so that a drain can wait for them to expire. */
 export class GivenAnswers implements WatcherSource {
   readonly #state: () => Registry;
   readonly #clock: Clock;
   readonly #ttlMs: number;
-  /** By service. The one that was asked for last comes last. */
+  /** Keyed by service, least recently queried first. */
   readonly #given = new Map<string, Given[]>();
 
   constructor(state: () => Registry, clock: Clock, ttlMs: number) {
@@ -28,7 +28,7 @@ export class GivenAnswers implements WatcherSource {
     this.#ttlMs = ttlMs;
   }
 
-  /** @param revision Of the last change of the service. */
+  /** @param revision The revision of the service's last change. */
   note({ namespace, service }: ServiceName, revision: number): void {
     const nowMs = this.#clock.monotonicMs();
     const key = `${namespace}/${service}`;
@@ -50,7 +50,7 @@ export class GivenAnswers implements WatcherSource {
     const [summary] = state.services(namespace, service, '', 1).services;
     const isCurrent = summary?.service === service && summary.modifyRevision === oldest.revision;
     const acknowledgedRevision = isCurrent ? state.position.revision : oldest.revision;
-    // Clients of A and AAAA records know no weights.
+    // A and AAAA records carry no weights.
     return [{ identity: 'dns', origin: 'the caches of resolvers', acknowledgedRevision, obeysRoutes: false }];
   }
 

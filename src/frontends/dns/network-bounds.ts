@@ -4,14 +4,14 @@ import { isWithin, type Network } from '../../daemon/net/targets.ts';
 /** The queries that one network may still make. */
 export interface Allowance {
   readonly isLeft: boolean;
-  /** @param workMs How long the answer took. A costly one counts as several. */
+  /** @param workMs Time spent on the response. An expensive query counts as several. */
   spend(workMs: number): void;
 }
 
 /** The work that counts as one query. */
 const queryMs = 0.1;
 
-/** Says which networks may ask, and gives each so many queries a second. */
+/** An allowlist of networks, with a query rate limit for each. */
 export class NetworkBounds {
   readonly #clock: Clock;
   readonly #perSecond: number;
@@ -23,7 +23,7 @@ export class NetworkBounds {
     this.#buckets = networks.map((network) => ({ network, left: perSecond, atMs: clock.monotonicMs() }));
   }
 
-  /** Of the first network that has the address. Undefined: none has. */
+  /** The allowance of the first network that contains the address, if any. */
   of(address: string): Allowance | undefined {
     const bucket = this.#buckets.find(({ network }) => isWithin(address, [network]));
     if (bucket === undefined) return undefined;

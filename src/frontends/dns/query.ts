@@ -24,14 +24,14 @@ export const responseCodes = {
 export type ResponseCode = keyof typeof responseCodes;
 
 export interface Query {
-  /** Header and question as they came. An answer repeats them, since resolvers compare the case of the name too. */
+  /** Header and question as received. The response echoes them, since resolvers also compare the name's case. */
   readonly head: Buffer;
   /** In lower case. */
   readonly labels: readonly string[];
   readonly type: number;
-  /** The size of UDP answers that the client takes; undefined: it knows no EDNS. */
+  /** The largest UDP response that the client accepts; undefined without EDNS. */
   readonly ednsBytes: number | undefined;
-  /** Why it has no answer, whatever it asks for. */
+  /** The error code to return regardless of the queried name. */
   readonly problem: ResponseCode | undefined;
 }
 
@@ -40,9 +40,9 @@ const labelBytesMax = 63;
 const pointer = 0xc0;
 const classes = { internet: 1, any: 255 } as const;
 
-/** Never throws. Undefined: the bytes are no query, and get no answer. */
+/** Never throws. Returns undefined if the bytes are not a query and must get no response. */
 export function readQuery(bytes: Buffer): Query | undefined {
-  // Two servers would answer each other's answers for ever.
+  // Ignore responses, or two servers could reply to each other forever.
   if (bytes.length < headerBytes || (bytes.readUInt8(2) & 0x80) !== 0) return undefined;
   const refused = (problem: ResponseCode): Query => {
     return { head: bytes.subarray(0, headerBytes), labels: [], type: 0, ednsBytes: undefined, problem };
@@ -63,7 +63,7 @@ export function readQuery(bytes: Buffer): Query | undefined {
   return { ...query, ednsBytes: edns?.bytes, problem: problemOf() };
 }
 
-/** The first name of a message has nothing before it to point to. */
+/** The first name in a message cannot contain a compression pointer. */
 function readName(bytes: Buffer): { readonly labels: string[]; readonly end: number } | undefined {
   const labels: string[] = [];
   for (let at = headerBytes; at < bytes.length && at - headerBytes < nameBytesMax; ) {
@@ -75,7 +75,7 @@ function readName(bytes: Buffer): { readonly labels: string[]; readonly end: num
   return undefined;
 }
 
-/** The OPT records among those behind the question. Undefined: the records are damaged. */
+/** The OPT records after the question section, or undefined if the records are malformed. */
 function readOptions(bytes: Buffer, start: number): { readonly bytes: number; readonly version: number }[] | undefined {
   const options = [];
   let at = start;

@@ -1,24 +1,24 @@
 import { headerBytes, type Query, recordTypes, type ResponseCode, responseCodes } from './query.ts';
 
-/** Where an SRV record leads: to a host name elsewhere, or to an address under the name `HEX.addr.DOMAIN`. */
+/** The target of an SRV record: an external host name, or an address named `HEX.addr.DOMAIN`. */
 export type SrvTarget = { readonly host: string } | { readonly address: Buffer };
 
 export interface ResponseOptions {
   readonly bytesMax: number;
   readonly ttlSeconds: number;
-  /** How many labels at the end of the name are the domain; 0: the name is of none of ours. */
+  /** Number of trailing labels that form the domain; 0 if the name is outside our domains. */
   readonly domainLabels: number;
 }
 
-/** The largest UDP message that this server says it takes: it crosses any network in one piece. */
+/** The advertised EDNS buffer size, small enough to avoid fragmentation. */
 const ownUdpBytes = 1_232;
 const optionBytes = 11;
-/** Of a record whose name is a pointer, without its data. */
+/** Size of a record with a compressed name, excluding its data. */
 const recordBytes = 12;
 /** Priority, weight and port. */
 const srvHeadBytes = 6;
 const pointerMark = 0xc000;
-/** All responses are made here, one after the other. */
+/** Shared by all responses, which are built one at a time. */
 const buffer = Buffer.allocUnsafeSlow(65_535);
 
 /** Writes one response. A method that returns false has added nothing, since the record does not fit. */
@@ -27,7 +27,7 @@ export class DnsResponse {
   readonly #ttlSeconds: number;
   readonly #domainAt: number;
   readonly #isAuthoritative: boolean;
-  /** The addresses of SRV targets, by their names without the domain. They follow all answers. */
+  /** The additional section: addresses of SRV targets, keyed by name without the domain. */
   readonly #further = new Map<string, Buffer>();
   #room: number;
   #at: number;
@@ -50,7 +50,7 @@ export class DnsResponse {
     return this.#answers;
   }
 
-  /** How many records with so many bytes of data fit, at most. */
+  /** How many records with this many bytes of data fit, at most. */
   roomFor(dataBytes: number): number {
     return Math.floor(this.#room / (recordBytes + dataBytes));
   }
@@ -79,14 +79,14 @@ export class DnsResponse {
     return end < 0 ? targets.length : end;
   }
 
-  /** One that `countFitting` has counted. The address of its target follows, so that clients need no further query. */
+  /** Adds an SRV record counted by `countFitting`, plus its target's address to save clients a query. */
   addService(target: SrvTarget, port: number, weight: number): void {
     if ('address' in target) this.#further.set(addressLabels(target.address), target.address);
     const head = Buffer.of(0, 1, weight >> 8, weight & 0xff, port >> 8, port & 0xff);
     this.#answer(recordTypes.srv, Buffer.concat([head, this.#targetName(target)]));
   }
 
-  /** The SOA record of the domain. Beside an empty answer, it says how long resolvers may remember that. */
+  /** Adds the domain's SOA record. In an empty response, it sets the TTL for negative caching. */
   addAuthority(serial: number, isAnswer: boolean): void {
     const domain = Buffer.from([(pointerMark | this.#domainAt) >> 8, this.#domainAt & 0xff]);
     const times = Buffer.alloc(20);
@@ -99,7 +99,7 @@ export class DnsResponse {
     else this.#authorities += 1;
   }
 
-  /** @param isCut Tells the client to ask again over TCP. */
+  /** @param isCut Sets the truncation flag, so the client retries over TCP. */
   finish(code: ResponseCode, isCut = false): Buffer {
     const { ednsBytes, head } = this.#query;
     for (const [labels, address] of this.#further) {
@@ -112,7 +112,7 @@ export class DnsResponse {
       this.#at += Buffer.from(option).copy(buffer, this.#at);
     }
     const isAuthoritative = this.#isAuthoritative && (code === 'NOERROR' || code === 'NXDOMAIN');
-    // The opcode and "recursion desired" stay as they came.
+    // The opcode and "recursion desired" are copied from the query.
     buffer.writeUInt8(0x80 | (head.readUInt8(2) & 0x79) | (isAuthoritative ? 0x04 : 0) | (isCut ? 0x02 : 0), 2);
     buffer.writeUInt8(number & 0x0f, 3);
     const further = this.#further.size + (ednsBytes === undefined ? 0 : 1);
@@ -121,7 +121,7 @@ export class DnsResponse {
     return Buffer.from(buffer.subarray(0, this.#at));
   }
 
-  /** RFC 2782 allows no pointer in it. */
+  /** RFC 2782 forbids name compression in SRV targets. */
   #targetName(target: SrvTarget): Buffer {
     if ('host' in target) return nameOf(target.host);
     return Buffer.concat([labelsOf(addressLabels(target.address)), this.#query.head.subarray(this.#domainAt, -4)]);
@@ -135,7 +135,7 @@ export class DnsResponse {
     return true;
   }
 
-  /** @param nameAt Where the name of the record, or the rest of it, stands in the question. */
+  /** @param nameAt Offset of the record's name, or its suffix, in the question. */
   #write(nameAt: number, type: number, data: Buffer): void {
     let at = buffer.writeUInt16BE(pointerMark | nameAt, this.#at);
     at = buffer.writeUInt16BE(type, at);

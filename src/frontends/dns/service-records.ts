@@ -12,17 +12,17 @@ interface Entry {
   readonly zone: '';
   readonly target: SrvTarget;
   readonly port: number;
-  /** With the route. An instance among equals has 100. */
+  /** Weight after routing; 100 if all instances are equal. */
   weight: number;
 }
 
-/** Of one answer, as for `Resolve`. */
+/** Limit per response, the same as for `Resolve`. */
 const recordsMax = 1_000;
 const srvWeightMax = 65_535;
 /** The data of an SRV record with the shortest target. */
 const srvBytesMin = 9;
 
-/** The records of a service. Each answer is another subset of them, in another order, by their weights. */
+/** The records of a service. Each response is a weighted random subset in a different order. */
 export class ServiceRecords {
   readonly #services: readonly Entry[];
   /** Each address once, and each host name. */
@@ -52,23 +52,23 @@ export class ServiceRecords {
   }
 
   /**
-   * Adds as many records as fit. Returns whether the answer counts as cut off.
+   * Adds as many records as fit. Returns whether the response counts as truncated.
    *
-   * @param seed Another one for each answer.
+   * @param seed Must differ for each response.
    */
   addTo(response: DnsResponse, { type }: Query, seed: string): boolean {
     if (type === recordTypes.srv) return this.#addServices(response, seed);
     if (type !== recordTypes.a && type !== recordTypes.aaaa && type !== recordTypes.any) return false;
     const { a, aaaa, name } = this.#hosts;
     const isV6 = type === recordTypes.aaaa || (type === recordTypes.any && a.length === 0);
-    // A name has one alias, or addresses.
+    // A name has either one CNAME or addresses.
     const isAlias = a.length + aaaa.length === 0;
     const countMax = isAlias ? 1 : Math.min(recordsMax, response.roomFor(isV6 ? 16 : 4));
     for (const { target } of chooseFrom(isAlias ? name : isV6 ? aaaa : a, { zone: '', seed, countMax })) {
       if ('address' in target) response.addAddress(target.address);
       else if (!response.addAlias(target.host)) return true;
     }
-    // Some addresses are as good as all.
+    // A subset of the addresses does not count as truncated.
     return false;
   }
 
@@ -78,7 +78,7 @@ export class ServiceRecords {
     const count = response.countFitting(chosen.map(({ target }) => target));
     const weightOf = subsetWeights(all, Math.max(1, count));
     const taken = chosen.slice(0, count);
-    // In proportion, around 100, and within 16 bits.
+    // Scale the weights to average 100 and fit in 16 bits.
     const weights = taken.map(weightOf);
     const sum = weights.reduce((total, weight) => total + weight, 0);
     const scale = Math.min((100 * count) / sum, srvWeightMax / Math.max(...weights));

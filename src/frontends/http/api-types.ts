@@ -11,13 +11,13 @@ import { must } from '../../base/assert.ts';
 import { guardedName } from '../../registry/auth/permissions.ts';
 import { typesIn } from '../../daemon/http/descriptors.ts';
 
-/** One call of the JSON interface. */
+/** One method of the JSON API. */
 export interface ApiMethod {
   /** Such as `/api/v1/traffic/resolve`. */
   readonly path: string;
-  /** As the rights and metrics name it. */
+  /** The name used in permissions and metrics. */
   readonly name: string;
-  /** It changes nothing, so GET can ask for it. */
+  /** Read-only methods also accept GET. */
   readonly isRead: boolean;
   readonly method: DescMethodUnary;
 }
@@ -46,7 +46,7 @@ export function apiTypesOf(files: readonly Uint8Array[]): ApiTypes {
   return { registry, methods };
 }
 
-/** A message of the interface, such as `WatchResponse`. */
+/** Looks up an API message type, such as `WatchResponse`. */
 export function messageNamed(name: string, { registry }: Pick<ApiTypes, 'registry'>): DescMessage {
   return must(registry.getMessage(`${packageName}.${name}`), `a message ${name}`);
 }

@@ -4,9 +4,9 @@ import { bearerToken, type Credentials } from '../../registry/auth/credentials.t
 import type { Caller } from '../../registry/api/types.ts';
 
 /**
- * Rejects with UNAUTHENTICATED if neither the connection nor the request has a credential that counts.
+ * Rejects with UNAUTHENTICATED if neither the connection nor the request has a valid credential.
  *
- * @param token Default: that of the header `Authorization`.
+ * @param token Defaults to the token in the `Authorization` header.
  */
 export async function callerOf(
   { headers, socket }: IncomingMessage,

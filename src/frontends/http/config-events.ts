@@ -11,14 +11,14 @@ import { jsonText } from './json-pieces.ts';
 export interface ConfigEventsOptions {
   readonly config: Pick<ConfigApi, 'watch'>;
   readonly slices: TimeSlices;
-  /** As an encoded WatchConfigResponse. */
+  /** Encodes a batch as a WatchConfigResponse. */
   readonly renderBatch: (batch: ConfigBatch) => Uint8Array;
 }
 
 /**
- * The fields of WatchConfigRequest in a query, such as `prefix=web/`.
+ * Parses a WatchConfigRequest from a query string such as `prefix=web/`.
  *
- * @param lastId Of the last event that the client has, if it comes back: newer than what its query says.
+ * @param lastId The Last-Event-ID of a reconnecting client. It overrides the query string.
  */
 export function configWatchQuery(query: URLSearchParams, lastId: string, types: ApiTypes): WatchConfigRequest {
   const type = messageNamed('WatchConfigRequest', types);
@@ -31,7 +31,7 @@ export function configWatchQuery(query: URLSearchParams, lastId: string, types: 
   return { ...request, resumeRevision: Number(revision), clusterId };
 }
 
-/** One watch of keys. The next batch is made once the connection has taken the last one. */
+/** One config watch. The next batch is built once the connection has accepted the previous one. */
 export class ConfigEvents implements EventSource {
   readonly #options: ConfigEventsOptions;
   readonly #types: ApiTypes;
@@ -39,7 +39,7 @@ export class ConfigEvents implements EventSource {
   readonly #stop = new AbortController();
   readonly #batches: AsyncIterator<ConfigBatch, unknown>;
   #isAsked = false;
-  /** Gives the next batch, or throws why there is none. */
+  /** Returns the next batch, or throws the watch's error. */
   #answer: (() => IteratorResult<ConfigBatch, unknown>) | undefined;
 
   constructor(
@@ -94,7 +94,7 @@ export class ConfigEvents implements EventSource {
     const type = messageNamed('WatchConfigResponse', this.#types);
     const { registry } = this.#types;
     const json = await jsonText(type, this.#options.renderBatch(batch), { registry }, this.#options.slices);
-    // Without an id for its first parts, a client that has not got all of them starts again.
+    // Only the last part has an id, so a client with an incomplete batch receives all of it again.
     return eventText(json, more ? {} : { id: `${toRevision}-${header.clusterId}` });
   }
 }

@@ -1,25 +1,25 @@
-/** A stream of events of the JSON interface. */
+/** A server-sent event endpoint of the JSON API. */
 export interface EventPath {
   readonly path: string;
-  /** What is there, for the list that an unknown path gets. */
+  /** Description for the list of routes in a 404 response. */
   readonly text: string;
   /** The method of JsonFront that opens it, and its name in the OpenAPI document. */
   readonly opens: 'watch' | 'watchServices' | 'watchConfig';
-  /** The part of the interface that it belongs to. */
+  /** The OpenAPI tag. */
   readonly tag: string;
   /** Its parameters are the fields of this message. */
   readonly request?: string;
   /** The message in the data of each event. */
   readonly event?: string;
-  /** It continues after the event that the header Last-Event-ID names. */
+  /** The stream resumes after the event in the Last-Event-ID header. */
   readonly resumes?: boolean;
 }
 
-/** Apart from JsonFront, which is loaded with the first request. */
+/** Kept separate from JsonFront, which is loaded lazily. */
 export const eventPaths: readonly EventPath[] = [
   {
     path: '/api/v1/registry/watch',
-    text: 'changes of instances as server-sent events; ?service=web selects',
+    text: 'instance changes as server-sent events; filter with ?service=web',
     opens: 'watch',
     tag: 'Registry',
     request: 'WatchCreate',
@@ -33,7 +33,7 @@ export const eventPaths: readonly EventPath[] = [
   },
   {
     path: '/api/v1/config/watch',
-    text: 'changes of configuration as server-sent events; ?prefix=web/ selects',
+    text: 'configuration changes as server-sent events; filter with ?prefix=web/',
     opens: 'watchConfig',
     tag: 'Config',
     request: 'WatchConfigRequest',

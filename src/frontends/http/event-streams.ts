@@ -8,7 +8,7 @@ import { quotaKeyOf, Quotas, type SharedQuota } from '../../base/limits/shared-q
 import { problemOf } from './problems.ts';
 import type { Page } from '../../daemon/http/routes.ts';
 
-/** What one stream tells. */
+/** Produces the events of one stream. */
 export interface EventSource {
   /** The next events as text, '' if there is nothing new yet, or undefined after the last one. */
   take(): string | undefined | Promise<string | undefined>;
@@ -21,26 +21,26 @@ export interface EventStreamsOptions {
   readonly callerOf: (request: IncomingMessage) => Promise<Caller>;
   /** Throws RollcallError unless this member serves. */
   readonly assertServing: () => void;
-  /** A bug has ended a stream. */
+  /** Called when a stream fails with an internal error. */
   readonly onError: (error: unknown) => void;
-  /** Default: its quotas are in no metrics. */
+  /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
 }
 
 export const eventStreamBounds = {
-  /** Of a member: each holds a connection. */
+  /** Limit per member. Each stream holds a connection. */
   streamsMax: 128,
 };
 
 const eventType = 'text/event-stream';
-/** How often the rights of a caller and the state of the member are looked at. */
+/** How often the caller's permissions and the member's state are rechecked. */
 const reviewMs = 1_000;
-/** A silent connection would be closed. */
+/** Keep-alive interval: an idle connection would be closed. */
 const silentMsMax = 10_000;
 
 /**
- * Server-sent events. A stream ends with an event `end`, which has the problem, if its caller has lost the right to it
- * or the member stops.
+ * Server-sent events. If the caller loses permission or the member stops, the stream closes with an `end` event that
+ * describes the error.
  */
 export class EventStreams {
   readonly #options: EventStreamsOptions;
@@ -51,7 +51,7 @@ export class EventStreams {
     this.#quota = (options.quotas ?? new Quotas()).create('event_streams', eventStreamBounds.streamsMax);
   }
 
-  /** @param open Gets what to call when there is something new. */
+  /** @param open Creates the source, which calls `wake` when it has new events. */
   async page(request: IncomingMessage, open: (caller: Caller, wake: () => void) => EventSource): Promise<Page> {
     const { assertServing, callerOf } = this.#options;
     assertServing();
@@ -96,8 +96,8 @@ export class EventStreams {
 }
 
 /**
- * Answers a refusal that may pass with a stream that ends: an `EventSource` comes back only after the status 200.
- * Undefined for any other caller or refusal.
+ * Reports a transient error as a stream that ends immediately, because `EventSource` reconnects only after status 200.
+ * Returns undefined for other callers and errors.
  */
 export function refusedStream(request: IncomingMessage, error: RollcallError): Page | undefined {
   const { code, retryAfterMs } = error;
@@ -107,14 +107,14 @@ export function refusedStream(request: IncomingMessage, error: RollcallError): P
 }
 
 function tooManyStreams(): RollcallError {
-  const problem = `this member has ${eventStreamBounds.streamsMax} streams of events, the maximum`;
+  const problem = `this member has ${eventStreamBounds.streamsMax} event streams, the maximum`;
   return new RollcallError('OVERLOADED', `${problem}; close some, or use another member`, {
     retryAfterMs: silentMsMax,
   });
 }
 
 function eventPage(body: Page['body']): Page {
-  // Proxies such as nginx would hold events back.
+  // Proxies such as nginx would otherwise buffer the events.
   return { status: 200, contentType: `${eventType}; charset=utf-8`, body, headers: { 'X-Accel-Buffering': 'no' } };
 }
 

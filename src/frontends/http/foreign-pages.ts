@@ -5,19 +5,19 @@ import { bearerToken, type Credentials } from '../../registry/auth/credentials.t
 import { RollcallError } from '../../base/errors.ts';
 import type { Route } from '../../daemon/http/routes.ts';
 
-/** Of a name in an error. */
+/** Maximum length of a host name in an error message. */
 const shownMax = 100;
 
 export interface ForeignPagesOptions {
   readonly credentials: Credentials;
-  /** Whether a host name is one of this member, so that no other site can have it. Not asked about addresses. */
+  /** Whether a host name belongs to this member, so that no other site can have it. Not called for IP addresses. */
   readonly isOwnName: (name: string) => boolean;
 }
 
 /**
- * Keeps pages of other sites out: the address of their reader is no credential. Such a page can call a member under the
- * member's address, which its browser tells by the origin, or it can give a name of its own that address. A token that
- * counts shows that the caller is no such page.
+ * Blocks requests from other websites, since the browser's network address is not a credential. Such a site can call
+ * the member's address (detected by the origin), or point its own host name at it (DNS rebinding). A valid token
+ * bypasses the check.
  */
 export class ForeignPages {
   readonly #options: ForeignPagesOptions;
@@ -45,20 +45,20 @@ export class ForeignPages {
   #problemOf({ headers }: IncomingMessage, route: Route | undefined): string | undefined {
     const { host = '', origin } = headers;
     const site = headers['sec-fetch-site'];
-    const foreign = 'a page of another site may not call this member: open the page at an address of the member';
+    const foreign = 'cross-origin requests are not allowed: open the page at an address of the member';
     if (origin !== undefined && origin !== `http://${host}` && origin !== `https://${host}`) return foreign;
     const { byAnyName } = route ?? { byAnyName: 'anybody' };
     if (byAnyName === 'anybody') return undefined;
     if (site === 'cross-site') return foreign;
-    // Browsers read over plain HTTP without naming origin or site. They always name languages, whatever a page does.
+    // Over plain HTTP, browsers send neither Origin nor Sec-Fetch-Site on reads, but always send Accept-Language.
     const isOfPage = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
     const mayBePage = byAnyName === undefined || origin !== undefined || site !== undefined || isOfPage;
     if (!mayBePage || this.#isOwn(host)) return undefined;
     const name = JSON.stringify(host.slice(0, shownMax));
-    return `this member does not know its name ${name}: use an address, add the name to listen.webNames`;
+    return `unknown host name ${name}: use an address, add the name to listen.webNames`;
   }
 
-  /** @param host The header. Browsers always send it. */
+  /** @param host The Host header. Browsers always send it. */
   #isOwn(host: string): boolean {
     const name = host
       .toLowerCase()

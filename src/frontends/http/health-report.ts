@@ -12,12 +12,12 @@ export type NotServingReason =
   | 'no-leader'
   | 'apply-lag';
 
-/** The answer of /healthz. It has no data of clients. */
+/** The /healthz response. It contains no client data. */
 export interface HealthReport {
   readonly serving: boolean;
   /** Undefined while serving. */
   readonly reason: NotServingReason | undefined;
-  /** For people: what is missing. */
+  /** Human-readable explanation. */
   readonly message: string;
   readonly member: string;
   readonly role: string;
@@ -28,7 +28,7 @@ export interface HealthReport {
   readonly applied: number;
 }
 
-/** A member that has more committed entries left to apply does not count as serving. */
+/** A member with more unapplied committed entries than this is reported as not serving. */
 export const applyLagEntriesMax = 10_000;
 
 /** Whether a member serves linearizable calls as far as it knows itself, and if not, why. */
@@ -49,7 +49,7 @@ export function healthOf(status: ReplicaStatus): HealthReport {
   };
 }
 
-/** Of a member that cannot open its data directory yet. */
+/** The report for a member that cannot open its data directory yet. */
 export function waitingHealth(member: string, waitsFor: string): HealthReport {
   const position = { term: 0, revision: 0, commit: 0, applied: 0 };
   const message = `waits for ${waitsFor}`;
@@ -57,8 +57,8 @@ export function waitingHealth(member: string, waitsFor: string): HealthReport {
 }
 
 /**
- * Whether clients may be sent to a member. One that loses its leader goes on answering stale reads. After its start it
- * has to hear a leader first, so that a rolling restart waits for it.
+ * Whether a member should receive traffic. It keeps serving stale reads after losing its leader. After startup it must
+ * first hear from a leader, so that a rolling restart waits for it.
  */
 export function isReady({ reason }: HealthReport, ageMs: number): boolean {
   return reason === undefined || (reason === 'no-leader' && ageMs !== unknownAgeMs);
@@ -74,7 +74,7 @@ function troubleOf(status: ReplicaStatus): Trouble | undefined {
   if (phase === 'forming') {
     return { reason: 'forming', message: waitingFor === '' ? 'starting' : `waits for ${waitingFor}` };
   }
-  if (phase === 'starting') return { reason: 'starting', message: 'reads its data directory' };
+  if (phase === 'starting') return { reason: 'starting', message: 'reading its data directory' };
   if (phase === 'stopping') return { reason: 'stopping', message: 'stopping; use another member' };
   if (phase === 'failed') return { reason: 'failed', message: 'the member has failed; see its log' };
   if (fenced) return { reason: 'fenced', message: 'its state differs from that of the majority, so it serves nothing' };

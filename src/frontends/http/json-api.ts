@@ -22,10 +22,10 @@ export interface JsonApiOptions {
   readonly files: () => readonly Uint8Array[];
 }
 
-/** As a gRPC request. */
+/** The same limit as for a gRPC request. */
 const bodyBytesMax = 1024 * 1024;
 
-/** Every unary call of the gRPC interface, with JSON: the messages are those of the proto files. */
+/** Exposes every unary gRPC method as JSON over HTTP, using the messages from the proto files. */
 export class JsonApi {
   readonly #options: JsonApiOptions;
   readonly #types: ApiTypes;
@@ -35,7 +35,7 @@ export class JsonApi {
     this.#types = apiTypesOf(options.files());
   }
 
-  /** For the streams, whose messages are of the same files. */
+  /** Shared with the event streams, which use the same proto files. */
   get types(): ApiTypes {
     return this.#types;
   }
@@ -70,7 +70,7 @@ async function* asLine(pieces: AsyncIterable<string>): AsyncGenerator<string> {
   yield '\n';
 }
 
-/** Answers a refusal with its problem. */
+/** Converts a RollcallError to a problem details response. */
 export async function orProblem(answer: () => Promise<Page>): Promise<Page> {
   try {
     return await answer();
@@ -80,26 +80,26 @@ export async function orProblem(answer: () => Promise<Page>): Promise<Page> {
   }
 }
 
-/** The message in JSON: the body, or for GET what the query has. */
+/** The request message as JSON: from the body, or from the query string for GET. */
 async function messageOf(request: IncomingMessage, method: ApiMethod, query: URLSearchParams): Promise<JsonValue> {
   if (request.method !== 'POST') {
     if (method.isRead) return queried(method.method.input, query);
-    throw invalidField('method', `is ${request.method}, must be POST: this call changes something`);
+    throw invalidField('method', `is ${request.method}, must be POST: this call is a write`);
   }
-  // A page of another site can send any other type without asking the member first.
+  // Other content types can be sent cross-origin without a CORS preflight.
   if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
     throw invalidField('content-type', 'must be application/json');
   }
   const content = await readBody(request, bodyBytesMax, () =>
     invalidField('body', `has more than ${bodyBytesMax} bytes`),
   );
-  if (!isUtf8(content)) throw invalidField('body', 'is not in UTF-8');
+  if (!isUtf8(content)) throw invalidField('body', 'is not valid UTF-8');
   const text = content.toString('utf8');
   if (text.trim() === '') return {};
   try {
     return JSON.parse(text) as JsonValue;
   } catch (error) {
-    throw invalidField('body', `is no JSON: ${(error as Error).message}`);
+    throw invalidField('body', `is not valid JSON: ${(error as Error).message}`);
   }
 }
 
@@ -109,10 +109,10 @@ export function queried(type: DescMessage, query: URLSearchParams): JsonObject {
   for (const name of new Set(query.keys())) {
     const path = name.split('.');
     const field = fieldAt(type, path);
-    if (field === undefined) throw invalidField(name, `is no field of ${type.typeName}`);
+    if (field === undefined) throw invalidField(name, `is not a field of ${type.typeName}`);
     const values = query.getAll(name).map((text): JsonValue => (field.scalar === 8 ? parseFlag(name, text) : text));
     if (field.fieldKind !== 'list' && values.length > 1) {
-      throw invalidField(name, `is given ${values.length} times, once is allowed`);
+      throw invalidField(name, `is given ${values.length} times, but allowed only once`);
     }
     let inner = message;
     for (const part of path.slice(0, -1)) inner = (inner[part] ??= {}) as JsonObject;
@@ -132,6 +132,6 @@ export function encoded(type: DescMessage, json: JsonValue, { registry }: ApiTyp
   } catch (error) {
     const { message } = error as Error;
     const [, field, why = ''] = /^cannot decode field \S+\.(\w+) from JSON: (.*)$/s.exec(message) ?? [];
-    throw field === undefined ? invalidField('body', `is no ${type.typeName}: ${message}`) : invalidField(field, why);
+    throw field === undefined ? invalidField('body', `is not a ${type.typeName}: ${message}`) : invalidField(field, why);
   }
 }

@@ -14,7 +14,7 @@ export interface JsonFrontOptions extends JsonApiOptions, EventStreamsOptions, C
   readonly counts: ServiceCounts;
 }
 
-/** The JSON interface: calls and streams. */
+/** The JSON API: unary calls and event streams. */
 export class JsonFront {
   readonly api: JsonApi;
   readonly #options: JsonFrontOptions;
@@ -45,7 +45,7 @@ export class JsonFront {
 
   watchServices(request: IncomingMessage): Promise<Page> {
     return streamed(request, async () => {
-      // Refuses a caller without rights before the stream begins.
+      // Rejects an unauthorized caller before the stream starts.
       await this.#options.counts.of(await this.#options.callerOf(request));
       return this.#streams.page(request, (caller, wake) => new ServiceEvents(this.#options.counts, caller, wake));
     });

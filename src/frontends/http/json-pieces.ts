@@ -45,7 +45,7 @@ export async function* jsonPieces(
   yield `${text}}`;
 }
 
-/** The same as one text. A small message never waits. */
+/** Like `jsonPieces`, but returns one string. A small message is converted immediately. */
 export async function jsonText(
   type: DescMessage,
   bytes: Uint8Array,

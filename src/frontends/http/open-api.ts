@@ -9,9 +9,9 @@ const problem = {
   properties: {
     title: { type: 'string' },
     status: { type: 'integer' },
-    detail: { type: 'string', description: 'What is wrong, for people.' },
-    reason: { type: 'string', description: 'For programs.' },
-    field: { type: 'string', description: 'The wrong field.' },
+    detail: { type: 'string', description: 'Human-readable description of the error.' },
+    reason: { type: 'string', description: 'Machine-readable error reason.' },
+    field: { type: 'string', description: 'The invalid field.' },
     retryAfterMs: { type: 'integer' },
   },
 };
@@ -22,7 +22,7 @@ export function openApiOf(types: ApiTypes): string {
   const schemas: Record<string, Schema> = { Problem: problem };
   const paths: Record<string, object> = {};
   for (const { isRead, method, name, path } of types.methods.values()) {
-    const answer = content('The answer.', 'application/json', referenceTo(method.output, schemas));
+    const answer = content('The response.', 'application/json', referenceTo(method.output, schemas));
     const common = { tags: [method.parent.name], responses: { 200: answer, default: refusal } };
     const schema = referenceTo(method.input, schemas);
     const requestBody = { required: true, content: { 'application/json': { schema } } };
@@ -42,7 +42,7 @@ export function openApiOf(types: ApiTypes): string {
   return `${JSON.stringify(document, undefined, 1)}\n`;
 }
 
-/** As ServiceEvents tells it. */
+/** Schema of the events that ServiceEvents sends. */
 const servicesEvent: Schema = {
   type: 'object',
   properties: {
@@ -64,9 +64,9 @@ const servicesEvent: Schema = {
   },
 };
 
-const refusal = content('The call was refused.', 'application/problem+json', { $ref: '#/components/schemas/Problem' });
+const refusal = content('The call was rejected.', 'application/problem+json', { $ref: '#/components/schemas/Problem' });
 
-/** The schema is that of the data of each event. */
+/** The response schema describes the data of one event. */
 function streamOf(
   { event, opens, request, resumes = false, tag, text }: EventPath,
   types: ApiTypes,
@@ -79,7 +79,7 @@ function streamOf(
     tags: [tag],
     operationId: opens,
     summary: text,
-    // A stream of events has one watch, which needs no name.
+    // An event stream has a single watch, which needs no id.
     parameters: [...fields.filter(({ name }) => name !== 'watchId'), ...(resumes ? [lastId] : [])],
     responses: { 200: content('Server-sent events.', 'text/event-stream', data), default: refusal },
   };
@@ -99,7 +99,7 @@ function parametersOf(message: DescMessage, schemas: Record<string, Schema>): re
 function referenceTo(message: DescMessage, schemas: Record<string, Schema>): Schema {
   const name = message.typeName.replace(/^.*\./, '');
   if (schemas[name] === undefined) {
-    // Known before its fields are read, since a message may hold itself.
+    // Register the name first, since a message may be recursive.
     schemas[name] = {};
     const properties = Object.fromEntries(message.fields.map((field) => [field.jsonName, schemaOf(field, schemas)]));
     schemas[name] = { type: 'object', properties };
@@ -123,7 +123,7 @@ function schemaOf(field: DescField, schemas: Record<string, Schema>): Schema {
   return scalarSchema(field.scalar);
 }
 
-/** As the JSON of protobuf has them: numbers of 64 bits are texts. */
+/** Follows the protobuf JSON mapping, in which 64-bit integers are strings. */
 function scalarSchema(scalar: ScalarType): Schema {
   if (scalar === ScalarType.BOOL) return { type: 'boolean' };
   if (scalar === ScalarType.STRING) return { type: 'string' };

@@ -15,7 +15,7 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** Nothing from elsewhere and nothing inline: what users have written can never run. */
+/** The Content Security Policy forbids external and inline content, so user data can never run as a script. */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -28,7 +28,7 @@ const policy = [
   "require-trusted-types-for 'script'",
 ].join('; ');
 
-/** The page for people. Its files are read once, with the first request. */
+/** Serves the web UI. Its files are read once, on the first request. */
 export function pageRoutes(): readonly Route[] {
   let files: ReadonlyMap<string, Page> | undefined;
   const text = 'the web UI';

@@ -4,7 +4,7 @@ import type { Page } from '../../daemon/http/routes.ts';
 
 const problemType = 'application/problem+json; charset=utf-8';
 
-/** As RFC 9457 has problems. */
+/** Problem details as defined by RFC 9457. */
 export function problemOf({ code, field, message, reason, retryAfterMs }: RollcallError): { readonly status: number } {
   const status = reason === 'UNKNOWN_METHOD' ? 404 : httpStatuses[code];
   const problem = { type: 'about:blank', title: code, status, detail: message, reason, field, retryAfterMs };

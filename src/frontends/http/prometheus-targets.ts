@@ -19,13 +19,13 @@ const pageSize = 500;
 type Options = Omit<JsonApiOptions, 'files'>;
 
 /**
- * The registered instances as targets for `http_sd_configs` of Prometheus, those included that cannot be called: their
- * metrics say why.
+ * Lists registered instances as targets for Prometheus's `http_sd_configs`. Instances that are not callable are
+ * included, since their metrics may show why.
  */
 export function prometheusTargetsRoute(options: Options): Route {
   return {
     path: '/sd/prometheus',
-    text: 'targets for Prometheus; ?service=web&endpoint=metrics selects',
+    text: 'targets for Prometheus; filter with ?service=web&endpoint=metrics',
     byAnyName: 'programs',
     answer: async (request) => {
       const holding = await options.hold(request, 0);

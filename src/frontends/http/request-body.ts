@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 
-/** @param tooLarge Makes the error for a body with more bytes. The caller still gets the answer to its request. */
+/** @param tooLarge Creates the error for an oversized body. The client still receives a response. */
 export async function readBody(request: IncomingMessage, bytesMax: number, tooLarge: () => Error): Promise<Buffer> {
   const parts: Buffer[] = [];
   let bytes = 0;
-  // By default, leaving the loop would end the connection before the answer.
+  // By default, leaving the loop would end the connection before the response.
   for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += part.length;
     if (bytes > bytesMax) throw tooLarge();

@@ -2,7 +2,7 @@ import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/se
 import type { Caller } from '../../registry/api/types.ts';
 import { type EventSource, eventText } from './event-streams.ts';
 
-/** Tells how many instances each service has, and how many can be called: first of all services, then what changes. */
+/** Streams the registered and callable instance counts: first for all services, then for those that change. */
 export class ServiceEvents implements EventSource {
   readonly #counts: Pick<ServiceCounts, 'of'>;
   readonly #caller: Caller;
@@ -23,7 +23,7 @@ export class ServiceEvents implements EventSource {
     this.#revision = revision;
     const now = new Map(found.map((count) => [nameOf(count), count]));
     this.#told = now;
-    // What has not changed was not counted again.
+    // Unchanged services keep the same count object.
     const services = before === undefined ? found : found.filter((count) => before.get(nameOf(count)) !== count);
     const removed = [...(before?.keys() ?? [])].filter((name) => !now.has(name));
     if (before !== undefined && services.length + removed.length === 0) return '';

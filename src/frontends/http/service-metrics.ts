@@ -33,7 +33,7 @@ const metrics: readonly Metric<ServiceCount>[] = [
   },
   {
     name: 'rollcall_service_degraded',
-    help: '1 while none is callable, and clients get those that only a failing check keeps out.',
+    help: '1 while no instance is callable, so clients get those excluded only by a failing check.',
     valueOf: ({ degraded }) => (degraded ? 1 : 0),
   },
 ];
@@ -41,22 +41,22 @@ const metrics: readonly Metric<ServiceCount>[] = [
 const arrowMetrics: readonly Metric<MapArrow>[] = [
   {
     name: 'rollcall_map_programs',
-    help: 'Programs of the caller that follow the service.',
+    help: 'Processes of the caller that watch the service.',
     valueOf: ({ programs }) => programs,
   },
   {
     name: 'rollcall_map_calls_per_second',
-    help: 'Calls, as these programs have last reported them.',
+    help: 'Calls per second, as last reported by the caller.',
     valueOf: ({ callsPerMinute, reporting }) => (reporting === 0 ? undefined : callsPerMinute / 60),
   },
   {
     name: 'rollcall_map_errors_per_second',
-    help: 'Those of them that have failed.',
+    help: 'Failed calls per second.',
     valueOf: ({ errorsPerMinute, reporting }) => (reporting === 0 ? undefined : errorsPerMinute / 60),
   },
   {
     name: 'rollcall_map_mean_seconds',
-    help: 'Their mean duration.',
+    help: 'Mean call duration.',
     valueOf: ({ callsPerMinute, meanUs }) => (callsPerMinute === 0 ? undefined : meanUs / 1e6),
   },
 ];
@@ -115,7 +115,7 @@ async function* textOf<Row>(
   }
 }
 
-/** As the text format has the value of a label. */
+/** Escapes a label value for the Prometheus text format. */
 function escaped(text: string): string {
   return text.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));
 }

@@ -12,7 +12,7 @@ import { jsonText, splitLists } from './json-pieces.ts';
 
 const { WatchBatchKind } = rollcall.v1;
 
-/** A member makes no more for a stream until these are sent. */
+/** Backpressure threshold: a stream gets no more batches until its queue has drained. */
 const queueBytesMax = 1024 * 1024;
 const watchId = 1;
 
@@ -34,7 +34,7 @@ export function watchQuery(query: URLSearchParams, types: ApiTypes): WatchCreate
   return command.request;
 }
 
-/** One watch. Nobody can answer on a stream of events, so what the connection has taken counts as acknowledged. */
+/** One watch. Event streams are one-way, so a batch counts as acknowledged once the connection accepts it. */
 export class WatchEvents implements EventSource, WatchSink {
   readonly #types: ApiTypes;
   readonly #response: DescMessage;
@@ -45,7 +45,7 @@ export class WatchEvents implements EventSource, WatchSink {
   #queuedBytes = 0;
   #isBlocked = false;
   #isEnded = false;
-  /** Of the batch that was taken last. */
+  /** Revision of the last batch taken from the queue. */
   #revision = 0;
 
   constructor(

@@ -1,15 +1,15 @@
 export const xdsBounds = {
-  /** Of one member. */
+  /** Limit per member. */
   streamsMax: 10_000,
   /** Resources of one type on one stream. Envoy has two clusters for each service. */
   namesMax: 2_000,
-  /** Of all streams of a member together. */
+  /** Limit across all streams of a member. */
   subscriptionsMax: 500_000,
   nameBytesMax: 512,
-  /** Further endpoints wait for the next response: gRPC clients take 4 MiB. */
+  /** Remaining endpoints go in the next response: gRPC clients accept at most 4 MiB. */
   responseBytesMax: 1024 * 1024,
-  /** A member ends a stream that it cannot answer, or keep current, for so long. The client then asks another one. */
+  /** A member ends a stream that it cannot serve or keep current for this long. The client then fails over. */
   silentMsMax: 15_000,
-  /** So long a new or restored cluster waits for registrations before it answers clients of another cluster. */
+  /** How long a new or restored cluster waits for registrations before it serves clients of another cluster. */
   newClusterMs: 60_000,
 } as const;

@@ -25,7 +25,7 @@ export function clusterOf(wish: ClusterWish): Uint8Array {
     wrapped(4, 2),
     node.isEnvoy && outlierDetection(),
     tls && transportSocket(tls, wish),
-    // Localities have weights, and Envoy never calls what is taken out.
+    // Use locality weights, and disable panic mode so that Envoy never calls ejected hosts.
     message(27, message(1), message(3)),
     node.isEnvoy &&
       calls === 'grpc' &&
@@ -36,7 +36,7 @@ export function clusterOf(wish: ClusterWish): Uint8Array {
   return joined(message(3, configSource(1, source), text(2, `${name}#${mark}`)), settings);
 }
 
-/** As the client library: avoids instances that are not reached or answer 502 to 504, but at most half of all. */
+/** Like the client library, ejects instances that are unreachable or return 502 to 504, up to half of them. */
 function outlierDetection(): Uint8Array {
   const [interval, ejectionTime, ejectedPercent] = [wrapped(2, 1), wrapped(3, 3), wrapped(4, 50)];
   const [notFor500, notBySuccessRate] = [wrapped(5, 0), wrapped(6, 0)];
@@ -71,7 +71,7 @@ function proxySecrets({ certificate, names, trust }: TlsPolicy, calls: CallKind,
   );
 }
 
-/** The same with the `certificate_providers` of a gRPC bootstrap. */
+/** A CommonTlsContext that uses the `certificate_providers` of a gRPC bootstrap. */
 function librarySecrets({ certificate, names, trust }: TlsPolicy): Uint8Array {
   const matchers = names.map((name) => message(9, text(1, name)));
   return joined(

@@ -7,9 +7,9 @@ import { assignmentOf, usableInstances } from './endpoints.ts';
 import type { NamedCluster } from './names.ts';
 import type { XdsNode } from './node.ts';
 
-/** The endpoints of one cluster, as one stream follows them. */
+/** One stream's subscription to the endpoints of a cluster. */
 export interface FollowedEndpoints {
-  /** As of the applied state. The listener hears of the next change, and of no other until this is called again. */
+  /** Reads from the applied state. The listener then fires once, on the next change. */
   read(node: XdsNode): Uint8Array | null;
   leave(): void;
 }
@@ -27,7 +27,7 @@ interface Shared {
 
 interface Present {
   readonly usable: readonly Candidate[];
-  /** Undefined: it is not known, and clients keep what they have. */
+  /** Undefined if unknown, in which case clients keep their current endpoints. */
   readonly set: ServiceSet | undefined;
   /** By kind of client and zone. */
   readonly encoded: Map<string, Uint8Array>;

@@ -18,7 +18,7 @@ interface Locality {
 /** The weights of one priority add up to about this. */
 const weightSum = 1_000_000;
 const healthy = 1;
-/** After an empty list, gRPC for Java would go on calling the former instances. Nothing answers at port 0. */
+/** gRPC for Java keeps calling the old instances after an empty list, so send port 0, where nothing listens. */
 const nowhere: Locality = {
   zone: '',
   subZone: 'none',
@@ -29,9 +29,9 @@ const nowhere: Locality = {
 const writer = new WireWriter();
 
 /**
- * The instances that clients of xDS can call. One address that a client rejects would cost it the whole service.
+ * The instances that xDS clients can call. One invalid address would make a client reject the whole service.
  *
- * @param onLeftOut Gets each of the others.
+ * @param onLeftOut Called for each omitted instance.
  */
 export function usableInstances(set: ServiceSet, onLeftOut: (instance: Candidate, why: string) => void): Candidate[] {
   const distinct = new Set(distinctInstances(set));
@@ -43,7 +43,7 @@ export function usableInstances(set: ServiceSet, onLeftOut: (instance: Candidate
 }
 
 function problemOf({ address }: Candidate): string | undefined {
-  return isIP(address) !== 0 && !address.includes('%') ? undefined : 'xDS takes no host name; register an IP address';
+  return isIP(address) !== 0 && !address.includes('%') ? undefined : 'xDS does not support host names; register an IP address';
 }
 
 /**
@@ -65,7 +65,7 @@ export function assignmentOf(
     for (const { address, port } of instances) {
       writer.beginMessage(2).beginMessage(1).beginMessage(1).beginMessage(1).string(2, address).uintPresent(3, port);
       writer.endMessage().endMessage().endMessage().uint(2, healthy);
-      // For a cluster of Envoy's bootstrap that does not weigh localities.
+      // For static Envoy clusters that do not use locality weights.
       if (isEnvoy)
         writer
           .beginMessage(4)

@@ -19,7 +19,7 @@ export function message(field: number, ...fields: readonly Fields[]): Uint8Array
     .finish();
 }
 
-/** Also if it is empty, as a member of a oneof needs it. */
+/** Writes the string even if it is empty, as a oneof requires. */
 export function text(field: number, value: string): Uint8Array {
   return writer.reset().stringPresent(field, value).finish();
 }

@@ -4,7 +4,7 @@ import type { XdsNode } from './node.ts';
 
 // Listeners and routes. They follow from their names and the client's bootstrap, so they never change on a stream.
 
-/** A Listener without its name; undefined: the name stands for none. */
+/** A Listener without its name field, or undefined for an unknown name. */
 export function listenerOf(name: string, { listen }: XdsNode, source: Source): Uint8Array | undefined {
   // An ApiListener, for a gRPC library.
   if (name !== proxyName) return serviceOfTarget(name) && message(19, connectionManager(1, name, source));
@@ -14,7 +14,7 @@ export function listenerOf(name: string, { listen }: XdsNode, source: Source): U
   return joined(address, message(3, message(3, filter)));
 }
 
-/** A RouteConfiguration without its name; undefined: the name stands for none. */
+/** A RouteConfiguration without its name field, or undefined for an unknown name. */
 export function routesOf(name: string, { isEnvoy, services }: XdsNode): Uint8Array | undefined {
   if (name === proxyName) return joined(services.map((target) => proxyHost(target, [target, `${target}:*`])));
   if (serviceOfTarget(name) === undefined) return undefined;
@@ -34,7 +34,7 @@ function connectionManager(field: number, routes: string, source: Source): Uint8
   );
 }
 
-/** A VirtualHost that tells gRPC calls from others. */
+/** A VirtualHost that routes gRPC and other calls separately. */
 function proxyHost(target: string, domains: readonly string[]): Uint8Array {
   const anyPath = text(1, '/');
   return message(
@@ -46,7 +46,7 @@ function proxyHost(target: string, domains: readonly string[]): Uint8Array {
   );
 }
 
-/** A RouteAction. It repeats only calls that no instance has seen, at another instance. */
+/** A RouteAction. It retries, on another instance, only calls that no instance has seen. */
 function proxyAction(cluster: string): Uint8Array {
   const elsewhere = message(
     5,
@@ -54,6 +54,6 @@ function proxyAction(cluster: string): Uint8Array {
     any(3, 'extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate'),
   );
   const retries = message(9, text(1, 'connect-failure,refused-stream'), wrapped(2, 2), elsewhere, number(6, 10));
-  // Envoy's own timeout of 15 s would cut streams: the caller's deadline counts.
+  // Disable Envoy's default 15 s timeout, which would abort streams. The caller's deadline applies.
   return message(2, text(1, cluster), wrapped(8, 0), retries);
 }

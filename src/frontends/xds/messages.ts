@@ -5,7 +5,7 @@ import { xdsBounds } from './bounds.ts';
 
 // The requests and responses of envoy/service/discovery/v3/discovery.proto, as far as a registry needs their fields.
 
-/** In the order in which changes are sent: nothing then names what a client does not have yet. */
+/** Listed in send order, so that no resource refers to one that the client does not have yet. */
 export const resourceTypes = ['cluster', 'endpoint', 'listener', 'route'] as const;
 export type ResourceType = (typeof resourceTypes)[number];
 
@@ -22,10 +22,10 @@ export interface XdsRequest {
   /** An encoded envoy.config.core.v3.Node. Only the first request of a stream must have it. */
   node: Uint8Array | undefined;
   typeUrl: string;
-  /** Complete: all names that the client wants. Incremental: further ones. */
+  /** State of the world: all names that the client wants. Delta: names to add. */
   readonly names: string[];
   readonly unsubscribed: string[];
-  /** What the client has already. */
+  /** Versions that the client already has. */
   readonly versions: string[];
   nonce: string;
   /** Why the client has rejected the response with this nonce. */
@@ -43,11 +43,11 @@ export interface XdsResponse {
   readonly version: string;
   readonly nonce: string;
   readonly resources: readonly Resource[];
-  /** Incremental only: names that stand for nothing. */
+  /** Delta only: names of resources that do not exist. */
   readonly removed: readonly string[];
 }
 
-/** What each field of a request is, by its number. */
+/** Request fields, indexed by field number. */
 const completeFields = ['', 'version', 'node', 'name', 'type', 'nonce', 'rejection'] as const;
 const deltaFields = ['', 'node', 'type', 'name', 'unsubscribed', 'versions', 'nonce', 'rejection'] as const;
 const writer = new WireWriter();
@@ -73,17 +73,17 @@ export function parseXdsRequest(bytes: Uint8Array, isDelta: boolean): XdsRequest
   });
 }
 
-/** Turns the error of a message that is no protobuf into one for the client. */
+/** Converts a protobuf decoding error to MALFORMED_MESSAGE. */
 export function readable<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new RollcallError('MALFORMED_MESSAGE', `the request is no message of xDS v3: ${error.message}`);
+    throw new RollcallError('MALFORMED_MESSAGE', `the request is not a valid xDS v3 message: ${error.message}`);
   }
 }
 
-/** Each value of a field that is a text or a message. Throws WireError. */
+/** Yields each value of a string or message field. Throws WireError. */
 export function* valuesIn(message: Uint8Array | undefined, field: number): Generator<Uint8Array, void, undefined> {
   for (const reader = new WireReader(message ?? new Uint8Array(0)); reader.next(); ) {
     if (reader.field === field) yield reader.bytes();

@@ -1,6 +1,6 @@
 import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/api/traffic/service-names.ts';
 
-// Names of resources. Each one says by itself what it stands for, so members need not remember or delete any.
+// Resource names are self-describing, so members need not store or delete them.
 
 /** Which endpoint of each instance gets the calls: that of `rollcall:///`, that of `client.fetch`, or the first. */
 export type CallKind = 'grpc' | 'http' | '';
@@ -9,7 +9,7 @@ export interface NamedCluster extends NamedService {
   readonly calls: CallKind;
 }
 
-/** Of the listener and the routes that Envoy gets for the services of its bootstrap. */
+/** Name of the listener and the routes that Envoy gets for the services of its bootstrap. */
 export const proxyName = 'rollcall@services';
 
 /** Reads `web`, `shop/web`, `web.service.consul` or `web.shop.svc.cluster.local`, each perhaps with a port. */
@@ -27,7 +27,7 @@ export function clusterName(target: string, calls: Exclude<CallKind, ''>): strin
   return `${hostOf(target)}@${calls}`;
 }
 
-/** Reads the name of a cluster or of its endpoints: `web@grpc`, `web@http` or `web`. A `#` begins a mere mark. */
+/** Parses a cluster or endpoints name: `web@grpc`, `web@http` or `web`. A `#` suffix is ignored. */
 export function clusterOfName(name: string): NamedCluster | undefined {
   const [, target = '', calls = ''] = /^([^@#]+)(?:@(grpc|http))?(?:#\w+)?$/.exec(name) ?? [];
   const service = serviceOfTarget(target);

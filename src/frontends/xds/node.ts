@@ -6,7 +6,7 @@ import { xdsBounds } from './bounds.ts';
 import { readable, textIn, valueIn, valuesIn } from './messages.ts';
 import { hostOf, serviceOfTarget } from './names.ts';
 
-/** What a client says of itself. It decides which resources the client gets, never which it may get. */
+/** A client's self-description. It selects resources, but never affects authorization. */
 export interface XdsNode {
   /** For the log. */
   readonly id: string;
@@ -15,9 +15,9 @@ export interface XdsNode {
   /** Otherwise it is a gRPC library. */
   readonly isEnvoy: boolean;
   readonly zone: string;
-  /** What Envoy calls; each once, in lower case. */
+  /** The services that Envoy calls, deduplicated and in lower case. */
   readonly services: readonly string[];
-  /** Where Envoy takes calls to them; undefined: its bootstrap has listeners of its own. */
+  /** Where Envoy listens for calls to these services; undefined if its bootstrap has its own listeners. */
   readonly listen: { readonly address: string; readonly port: number } | undefined;
   /** The cluster of the bootstrap that leads to the members, for discovery that is not aggregated. */
   readonly xdsCluster: string;
@@ -54,7 +54,7 @@ export function parseNode(node: Uint8Array | undefined): XdsNode {
   });
 }
 
-/** Of a google.protobuf.Struct. */
+/** The entries of a google.protobuf.Struct. */
 function entriesOf(struct: Uint8Array | undefined): Map<string, Uint8Array | undefined> {
   return new Map([...valuesIn(struct, 1)].map((entry) => [textIn(entry, 1), valueIn(entry, 2)]));
 }

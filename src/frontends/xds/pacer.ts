@@ -1,21 +1,21 @@
 import type { Clock } from '../../base/clock.ts';
 
 export interface Paced {
-  /** Sends what is due. */
+  /** Sends pending changes. */
   flush(): void;
 }
 
-/** The pause after a round is so many times its work, so that nine tenths of the time are left for other calls. */
+/** Ratio of the pause after a round to its work, which leaves nine tenths of the time for other calls. */
 const pauseFactor = 10;
-/** The work for a stream that comes after the round: the write to its socket, and the client's verdict. */
+/** Estimated cost per stream after the round: the socket write and the client's ACK or NACK. */
 const laterMsPerStream = 0.2;
-/** A burst has ended when nothing was written for so long. */
+/** A burst has ended when nothing was written for this long. */
 const quietMs = 30;
 const pauseMsMax = 5_000;
-/** Of one turn of the event loop. */
+/** Time budget per event loop turn. */
 const sliceMs = 4;
 
-/** Sends changes in rounds. Those of a burst go together, at its end or when they have waited for one pause. */
+/** Sends changes in rounds. A burst is batched until it ends, or for at most one pause. */
 export class Pacer {
   readonly #clock: Clock;
   readonly #revision: () => number;
@@ -23,7 +23,7 @@ export class Pacer {
   #isRunning = false;
   #nextMs = 0;
 
-  /** @param revision Of the applied state. */
+  /** @param revision Returns the revision of the applied state. */
   constructor(clock: Clock, revision: () => number) {
     this.#clock = clock;
     this.#revision = revision;

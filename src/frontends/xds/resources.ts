@@ -15,7 +15,7 @@ import { clusterName, clusterOfName, type NamedCluster, proxyName } from './name
 import type { XdsNode } from './node.ts';
 import type { ResourceReader } from './subscription.ts';
 
-/** What the resources of all streams are made from. */
+/** Dependencies for building resources, shared by all streams. */
 export interface ResourceParts {
   readonly access: Access;
   readonly feed: EndpointFeed;
@@ -29,11 +29,11 @@ export interface XdsClient {
   readonly source: Source;
 }
 
-/** The resources of one client. Only endpoints say what is registered, so only they need a right. */
+/** The resources of one client. Only endpoints reveal registrations, so only they require a permission. */
 export class ClientResources {
   readonly #parts: ResourceParts;
   readonly #client: XdsClient;
-  /** The names of the endpoints that the client follows, by their service as rules name it. */
+  /** Subscribed endpoint resource names, keyed by `namespace/service`. */
   readonly #followed = new Map<string, Set<string>>();
 
   constructor(parts: ResourceParts, client: XdsClient) {
@@ -41,7 +41,7 @@ export class ClientResources {
     this.#client = client;
   }
 
-  /** What the client gets if it asks for all of a type. */
+  /** The resource names that a wildcard subscription covers. */
   wildcard(type: ResourceType): string[] {
     const { listen, services } = this.#client.node;
     if (type === 'listener') return listen === undefined ? [] : [proxyName];
@@ -67,7 +67,7 @@ export class ClientResources {
     if (type === 'endpoint') return this.#endpoints(name, cluster, onChange);
     return {
       read: () => {
-        // Also without the right to read the service: otherwise a proxy would call its last endpoints without TLS.
+        // Sent even without read permission: otherwise a proxy would call its last endpoints without TLS.
         const tls = policyOf(this.#parts.state().table(policyTableName), 'tls', cluster)?.policy;
         return clusterOf({ name, calls: cluster.calls, node, source, tls });
       },
@@ -83,7 +83,7 @@ export class ClientResources {
     let checked = { revision: -1, isAllowed: false };
     return {
       read: () => {
-        // Each refusal is a line in the audit log.
+        // Cache the result, since each rejection adds a line to the audit log.
         if (checked.revision !== access.revision) checked = { revision: access.revision, isAllowed: this.#may(target) };
         return checked.isAllowed ? followed.read(this.#client.node) : null;
       },
@@ -95,7 +95,7 @@ export class ClientResources {
     };
   }
 
-  /** Throws RollcallError if this member does not know the rights yet. */
+  /** Throws RollcallError if this member does not know the permissions yet. */
   #may(target: string): boolean {
     const { caller, method } = this.#client;
     try {

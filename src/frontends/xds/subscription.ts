@@ -3,7 +3,7 @@ import { type Resource, type ResourceType, tooManyNames, type XdsRequest, type X
 
 /** Where one resource comes from. */
 export interface ResourceReader {
-  /** Undefined: there is none. Null: the client must keep what it has. */
+  /** Returns undefined if the resource does not exist, or null if the client must keep its current version. */
   read(): Uint8Array | undefined | null;
   leave?(): void;
 }
@@ -11,7 +11,7 @@ export interface ResourceReader {
 export interface SubscriptionOptions {
   readonly type: ResourceType;
   readonly isDelta: boolean;
-  /** What a client gets that asks for all resources. */
+  /** The resource names that a wildcard subscription covers. */
   readonly wildcard: readonly string[];
   /** @param onChange To be called when the resource may have changed. */
   readonly open: (name: string, onChange: () => void) => ResourceReader;
@@ -21,7 +21,7 @@ export interface SubscriptionOptions {
   readonly isOutOfTime: () => boolean;
 }
 
-/** Endpoints that a response has even without time, so that small subscriptions get all of theirs together. */
+/** Minimum resources per response even when the time slice is used up, so small subscriptions are not split. */
 const sliceNamesMin = 8;
 
 /** A resource as of a revision. */
@@ -39,21 +39,21 @@ interface Wanted {
 }
 
 /**
- * The resources of one type that a client wants, and what it has of them. One response is under way at a time, and the
- * next one has the state of its own time: a slow client gets fewer responses, and nothing piles up.
+ * A client's subscription to one resource type, and the versions it has. One response is in flight at a time, and the
+ * next uses the latest state, so a slow client gets fewer responses and no backlog builds up.
  */
 export class Subscription {
   readonly #options: SubscriptionOptions;
   readonly #wanted = new Map<string, Wanted>();
   /** Names whose resources may differ from what was sent. */
   readonly #due = new Set<string>();
-  /** As the client has named them; `*` stands for all. */
+  /** The names that the client requested; `*` is the wildcard. */
   #named = new Set<string>();
-  /** Until a client names something, no name means all. */
+  /** Until a client requests a name, an empty list means the wildcard. */
   #hasNamed = false;
   #isFirst = true;
   #nonce = '';
-  /** What the response has that waits for the client's verdict. */
+  /** The resources in the response that awaits an ACK or NACK. */
   #awaited: readonly Wanted[] | undefined;
   #owesAnswer = false;
 
@@ -65,7 +65,7 @@ export class Subscription {
     return this.#wanted.size;
   }
 
-  /** The client has asked for something new, and waits. */
+  /** The client is waiting for newly requested resources. */
   get owesAnswer(): boolean {
     return this.#owesAnswer;
   }
@@ -82,7 +82,7 @@ export class Subscription {
     if (isVerdict && !isRejected) for (const wanted of this.#awaited ?? []) wanted.accepted = wanted.sent;
     if (isVerdict) this.#awaited = undefined;
     if (this.#options.isDelta) this.#change(request);
-    // A request that a response has overtaken: the client repeats its names with the verdict on that.
+    // Ignore a request with a stale nonce: the client repeats its names in the next ACK or NACK.
     else if (this.#nonce === '' || request.nonce === this.#nonce) this.#want(new Set(request.names));
     this.#isFirst = false;
     return isRejected;
@@ -93,11 +93,11 @@ export class Subscription {
     for (const name of this.#wanted.keys()) this.#due.add(name);
   }
 
-  /** What the client lacks, as of `revision`. What it has rejected is not sent again until it changes. */
+  /** The updates that the client needs as of `revision`. A rejected resource is not resent until it changes. */
   next(revision: number, nonce: string): Pick<XdsResponse, 'removed' | 'resources'> | undefined {
     const { isDelta, type } = this.#options;
     const { changed, removed } = this.#changes(revision);
-    // Here a response is the whole state: what it leaves out is deleted.
+    // These responses carry the full state: the client deletes omitted resources.
     const isWhole = !isDelta && (type === 'cluster' || type === 'listener');
     const isAwaited = this.#owesAnswer && (isWhole || (isDelta && this.#nonce === '' && this.#isWildcard()));
     this.#owesAnswer &&= this.#due.size > 0 && this.#hasUnread();
@@ -111,7 +111,7 @@ export class Subscription {
     };
   }
 
-  /** Up to which revision the client has accepted a resource. @param revision Of the applied state. */
+  /** The revision up to which the client has accepted a resource. @param revision The applied revision. */
   acknowledged(name: string, revision: number): number {
     const { accepted, reader, sent } = this.#wanted.get(name) ?? {};
     if (accepted === undefined) return 0;

@@ -2,15 +2,15 @@ import type { Clock } from '../../base/clock.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { xdsBounds } from './bounds.ts';
 
-/** The newest state that a client has. Clients accept older ones without a word, so members must not send them. */
+/** The newest state that a client has. Clients silently accept older state, so members must not send it. */
 export interface ClientState {
-  /** Of this cluster; 0: none. */
+  /** The client's revision from this cluster, or 0. */
   revision: number;
   /** It has resources of another cluster, or of another kind of server. */
   isForeign: boolean;
 }
 
-/** Makes the versions of responses, and says from those of a client whether this member may answer it. */
+/** Generates response versions, and decides from a client's versions whether this member may serve it. */
 export class Versions {
   readonly #replica: Pick<Replica, 'clusterId' | 'onReplaced' | 'state'>;
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class Versions {
     return `${this.#replica.clusterId}/${this.revision}`;
   }
 
-  /** Takes note of a version that a client has brought. */
+  /** Records a version that a client reported. */
   note(client: ClientState, version: string): void {
     if (version === '') return;
     const [, clusterId, revision] = /^([0-9a-f]+)\/(\d{1,16})$/.exec(version) ?? [];
@@ -40,7 +40,7 @@ export class Versions {
     else client.isForeign = true;
   }
 
-  /** Why an answer might take instances away from the client; undefined: it would not. */
+  /** Returns why a response might wrongly remove instances from the client, or undefined if it is safe. */
   danger({ isForeign, revision }: ClientState): string | undefined {
     if (revision > this.revision) return `this member has applied revision ${this.revision}, not yet ${revision}`;
     return isForeign && this.#isNew() ? 'this cluster is new, and waits a minute for services to register' : undefined;
@@ -48,7 +48,7 @@ export class Versions {
 
   #isNew(): boolean {
     const { position, restored } = this.#replica.state;
-    // Replicated time stands still while nobody writes.
+    // Replicated time does not advance without writes.
     const ageMs = position.replicatedTimeMs - (restored?.replicatedTimeMs ?? 0);
     return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < xdsBounds.newClusterMs;
   }

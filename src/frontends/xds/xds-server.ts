@@ -19,11 +19,11 @@ import { Pacer } from './pacer.ts';
 import { Versions } from './versions.ts';
 import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
 
-/** Gets what operators must know of xDS. Must not throw. */
+/** Receives xDS events for logs and metrics. Must not throw. */
 export interface XdsObserver {
-  /** A client has rejected a response, and goes on with what it had. */
+  /** A client rejected a response (NACK) and keeps its previous resources. */
   readonly rejected: StreamParts['onRejected'];
-  /** Clients of xDS do not get this instance. */
+  /** An instance is omitted from xDS responses. */
   readonly leftOut: OnLeftOut;
 }
 
@@ -31,13 +31,12 @@ export interface XdsServerOptions {
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly view: ClusterView;
   readonly access: Access;
-  /** Default: its quotas are in no metrics. */
+  /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
-  /** Undefined: nobody is told. */
   readonly observer: XdsObserver | undefined;
 }
 
-/** The services, each with what follows `Stream` and `Delta` in the names of its two methods, and with its type. */
+/** Each entry: service name, suffix of its `Stream` and `Delta` methods, and resource type. */
 const discoveryServices = [
   ['discovery.v3.AggregatedDiscoveryService', 'AggregatedResources', undefined],
   ['cluster.v3.ClusterDiscoveryService', 'Clusters', 'cluster'],
@@ -53,7 +52,7 @@ export class XdsServer implements WatcherSource {
   readonly #parts: StreamParts;
   readonly #open: OpenStreams<XdsStream>;
   #isLooking = false;
-  /** The revisions of rights and policies that the streams know. */
+  /** The revisions of permissions and policies that the streams know. */
   #known = { rights: 0, policies: 0 };
 
   constructor(options: XdsServerOptions, context: CallContext) {
@@ -89,7 +88,7 @@ export class XdsServer implements WatcherSource {
         definition: bytesService(fullName, Object.fromEntries(methods.map(({ method }) => [method, 'bidi']))),
         implementation: Object.fromEntries(methods.map((each) => [each.method, this.#handler(each)])),
         permissions: Object.fromEntries(methods.map(({ name }) => [name, { on: 'each', verb: 'read' }])),
-        // All of them have the same streams.
+        // All services share one set of streams.
         streams: i === 0 ? [this.#open] : [],
       };
     });
@@ -143,7 +142,7 @@ export class XdsServer implements WatcherSource {
     const { replica } = this.#options;
     try {
       replica.assertServing();
-      const trouble = replica.ageMs() > xdsBounds.silentMsMax ? 'this member hears no leader' : undefined;
+      const trouble = replica.ageMs() > xdsBounds.silentMsMax ? 'this member has no contact with a leader' : undefined;
       this.#open.forEach((stream) => stream.look(trouble));
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;

@@ -25,7 +25,7 @@ export interface XdsMethod {
   readonly type: ResourceType | undefined;
 }
 
-/** What all streams of a member share. */
+/** Dependencies shared by all streams of a member. */
 export interface StreamParts extends ResourceParts {
   readonly context: CallContext;
   readonly pacer: Pacer;
@@ -34,14 +34,14 @@ export interface StreamParts extends ResourceParts {
   readonly assertServing: () => void;
   readonly slices: TimeSlices;
   readonly streams: SharedQuota;
-  /** Resources that clients follow. */
+  /** Quota for subscribed resources. */
   readonly subscriptions: SharedQuota;
   readonly onRejected: (type: ResourceType, node: XdsNode, caller: Caller, why: string) => void;
   readonly onClosed: (stream: XdsStream) => void;
 }
 
-const streamLimit = `${xdsBounds.streamsMax} streams`;
-const resourceLimit = `${xdsBounds.subscriptionsMax} resources that clients follow`;
+const streamLimit = `${xdsBounds.streamsMax} xDS streams`;
+const resourceLimit = `${xdsBounds.subscriptionsMax} xDS subscriptions`;
 
 /** One stream of xDS, of any method. */
 export class XdsStream {
@@ -102,22 +102,22 @@ export class XdsStream {
     this.#guarded(() => this.#send(resourceTypes));
   }
 
-  /** Rights or policies have changed. */
+  /** Called when permissions or policies change. */
   review(): void {
     for (const type of ['cluster', 'endpoint'] as const) this.#subscriptions.get(type)?.review();
     this.#parts.pacer.add(this);
   }
 
   /**
-   * Call it each second. Sends the client to another member if this one has nothing for it.
+   * Call once per second. Makes the client fail over if this member cannot serve it.
    *
-   * @param trouble Why this member hears no news; undefined: it does.
+   * @param trouble Why this member receives no updates; undefined if it does.
    */
   look(trouble: string | undefined): void {
     const { context, versions } = this.#parts;
     const why = versions.danger(this.#has) ?? trouble;
     if (why === undefined || context.clock.monotonicMs() - this.#openedMs < xdsBounds.silentMsMax) return;
-    this.endWith(new RollcallError('NOT_SERVING', `${why}; keep what you have, and ask another member`));
+    this.endWith(new RollcallError('NOT_SERVING', `${why}; keep the current resources and try another member`));
     // A gRPC library would open its next stream on the same connection.
     context.disconnect?.(this.caller.origin);
   }
@@ -136,7 +136,7 @@ export class XdsStream {
     const { actor: identity, origin } = this.caller;
     const claim = this.#client?.node.service;
     const targets = [...(this.#client?.resources.targets ?? [])];
-    // A client may ask for names that it does not get.
+    // A client may subscribe to names that it is not permitted to read.
     const readable = targets.filter((target) => this.#parts.access.sees(this.caller, target));
     return readable.map((target) => ({ identity, origin, target, claim }));
   }
@@ -233,6 +233,6 @@ export class XdsStream {
 }
 
 function overloaded(what: string): RollcallError {
-  const message = `this member has ${what} of xDS, the maximum; ask another member, or add one`;
+  const message = `this member has ${what}, the maximum; try another member, or add one`;
   return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
 }

@@ -11,7 +11,7 @@ export interface AuditEvent {
   /** Where the call came from. */
   readonly origin: string;
   readonly method: string;
-  /** OK, or the code of the refusal. */
+  /** OK, or the code of the rejection. */
   readonly outcome: string;
   /** Such as `default/web/web-1`. */
   readonly target?: string | undefined;
@@ -21,23 +21,23 @@ export interface AuditEvent {
 }
 
 export interface AuditLogOptions {
-  /** What does not fit any more is in `<file>.previous`. */
+  /** A full file is rotated to `<file>.previous`. */
   readonly file: string;
-  /** Of each of the two files; at least auditBounds.maxBytesMin. */
+  /** Size limit for each of the two files; at least auditBounds.maxBytesMin. */
   readonly maxBytes: number;
   readonly clock: Clock;
-  /** Called when the file cannot be written; once, until it can be again. */
+  /** Called on the first write failure, and not again until a write has succeeded. */
   readonly onFailed: (error: Error) => void;
 }
 
 export const auditBounds = {
-  /** Also what is written at a time, so that it fits into a new file. */
+  /** Also the maximum size of one write, so that it always fits in a new file. */
   maxBytesMin: 64 * 1_024,
-  /** Characters of each text of an event. */
+  /** Maximum characters per string field. */
   textUnitsMax: 512,
-  /** Characters of the lines that wait for the disk. */
+  /** Maximum characters queued for writing. */
   waitingUnitsMax: 4 * 1_024 * 1_024,
-  /** Different refusals told in a minute. Others are only counted: callers could fill the file with them. */
+  /** Distinct rejections logged per minute. The rest are only counted, so that callers cannot flood the file. */
   refusalsMax: 256,
 } as const;
 
@@ -51,13 +51,13 @@ interface Line {
 }
 
 /**
- * JSON lines in a file of bounded size, written soon but not synced. Of equal refusals, the first is written at once;
- * a minute later follows a line with the `count` of the others.
+ * Writes JSON lines to a size-limited file, promptly but without fsync. The first of several identical rejections is
+ * written immediately; a line with the `count` of the repeats follows a minute later.
  */
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #file: TurnedFile;
-  /** By what makes them equal. `count`: those that are not written yet. */
+  /** Keyed by actor, method, target and outcome. `count` is the number of repeats not yet written. */
   readonly #refusals = new Map<string, { readonly event: Partial<AuditEvent>; count: number }>();
   readonly #waiting: Line[] = [];
   #waitingUnits = 0;
@@ -71,13 +71,13 @@ export class AuditLog {
     this.#file = new TurnedFile(options.file, options.maxBytes);
   }
 
-  /** Opens the file before there is a line, so that a file that cannot be written is found at once. */
+  /** Opens the file eagerly, so that an unwritable file is reported immediately. */
   open(): void {
     this.#waiting.push({ text: '', events: 0 });
     this.#writing ??= this.#writeAll();
   }
 
-  /** Never waits. Lines for which the disk is too slow are dropped, and a later line has their number. */
+  /** Never blocks. If the disk is too slow, lines are dropped and a later line reports how many. */
   write(event: AuditEvent): void {
     const entries = fields.map((name) => {
       const value = event[name];
@@ -92,7 +92,7 @@ export class AuditLog {
     await this.#writing;
   }
 
-  /** Writes the counts that are still open as well. Takes as long as the disk does. */
+  /** Also writes pending repeat counts. Has no timeout. */
   async close(): Promise<void> {
     for (const key of this.#refusals.keys()) this.#endMinute(key);
     await this.flush();
@@ -148,7 +148,7 @@ export class AuditLog {
       if (!this.#hasFailed) this.#options.onFailed(failure);
       this.#hasFailed = true;
     }
-    // In the same turn as the last look at what waits: a line that comes later starts the next round.
+    // Cleared in the same turn as the last queue check, so that a later line starts a new write loop.
     this.#writing = undefined;
   }
 
@@ -166,8 +166,8 @@ export class AuditLog {
 }
 
 /**
- * A file that becomes `<file>.previous` when it is full, and replaces the one before. Other programs may rename or
- * truncate it at any time. The name is none that logrotate uses: its files keep their lines.
+ * A file that is rotated to `<file>.previous` when full. Other programs may rename or truncate it at any time.
+ * logrotate does not use this suffix, so its files are never overwritten.
  */
 class TurnedFile {
   readonly #path: string;
@@ -205,7 +205,7 @@ class TurnedFile {
     await handle?.close();
   }
 
-  /** The file that has the name now: the open one may have been renamed. */
+  /** Returns the file currently at the path, since the open one may have been renamed. */
   async #present(): Promise<FileHandle> {
     if (this.#handle === undefined) return this.#open();
     const found = await stat(this.#path).catch(() => undefined);
@@ -222,7 +222,7 @@ class TurnedFile {
     this.#handle = handle;
     ({ ino: this.#inode, size: this.#bytes } = await handle.stat());
     if (this.#bytes === 0) return handle;
-    // A full disk or a lost process may have cut the last line.
+    // A full disk or a crash may have truncated the last line.
     const { buffer } = await handle.read(Buffer.alloc(1), 0, 1, this.#bytes - 1);
     if (buffer.toString() === '\n') return handle;
     await handle.appendFile('\n');

@@ -9,7 +9,7 @@ interface Untold {
   readonly seconds: number[];
 }
 
-/** Hands ended calls to their metrics in batches. One by one, that takes a twentieth of the time of a small read. */
+/** Records call metrics in batches. Recording each call separately costs 5% of a small read. */
 export class CallTally {
   readonly #calls: Counter<'method' | 'code'>;
   readonly #seconds: Histogram<'method'>;

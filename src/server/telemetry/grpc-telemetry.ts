@@ -13,7 +13,7 @@ export interface GrpcTelemetryOptions {
   readonly slowMs: number;
 }
 
-/** Of each kind of line that clients cause, one in this time. */
+/** Minimum interval between client-triggered log lines of the same kind. */
 const lineEveryMs = 10_000;
 
 /** How long a stream was open, or a caller waited for others, says nothing of how fast it was served. */
@@ -21,7 +21,7 @@ const lasting: ReadonlySet<MethodName> = new Set(
   allMethods.filter((method) => !('handle' in method)).map(({ name }) => name),
 );
 
-/** Counts what the gRPC front end does, and logs what is slow or refused. Nothing of a request goes into the log. */
+/** Records gRPC metrics, and logs slow calls and rejections. Never logs request contents. */
 export class GrpcTelemetry implements GrpcObserver {
   readonly #options: GrpcTelemetryOptions;
   readonly #gate: RateGate;
@@ -49,7 +49,7 @@ export class GrpcTelemetry implements GrpcObserver {
 
   connectionRefused(cause: RefusalCause, address: string): void {
     this.#options.metrics.connectionsRefused.inc({ cause });
-    // Load balancers that only look whether the port is open connect and say nothing.
+    // TCP health checks from load balancers connect without sending anything.
     const level = cause === 'connections' || cause === 'address' ? 'warn' : 'debug';
     this.#log(level, `refused ${cause}`, 'a connection was refused', { cause, address });
   }

@@ -15,7 +15,7 @@ export interface LoopMonitorOptions {
 const everyMs = 1_000;
 const nanosPerMs = 1e6;
 
-/** Measures how long the event loop keeps what is due waiting, and logs when it is long. */
+/** Measures event loop delay, and logs long delays. */
 export class LoopMonitor {
   readonly #options: LoopMonitorOptions;
   readonly #delay: IntervalHistogram;

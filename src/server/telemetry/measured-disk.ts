@@ -3,7 +3,7 @@ import type { Disk, DiskFile } from '../../core/storage/disk/disk.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
 import type { MemberMetrics } from './metrics.ts';
 
-/** Told of each durable write: to which file, how many bytes, how long it took. */
+/** Called after each durable write. */
 export type OnDiskWrite = (path: string, bytes: number, ms: number) => void;
 
 export interface DiskWriteOptions {
@@ -24,7 +24,7 @@ export function diskWriteRecorder({ metrics, logger, slowMs }: DiskWriteOptions)
   };
 }
 
-/** The same disk; each durable write to an open file (frames of the log, hard state) is told. */
+/** Wraps a disk to report each durable write to an open file (log frames, hard state). */
 export function measuredDisk(disk: Disk, clock: Clock, onWrite: OnDiskWrite): Disk {
   return {
     makeDirectory: (path) => disk.makeDirectory(path),

@@ -11,15 +11,15 @@ export interface MeshTelemetryOptions {
   readonly clock: Clock;
 }
 
-/** Of each kind of line that clients cause, one in this time. */
+/** Minimum interval between client-triggered log lines of the same kind. */
 const lineEveryMs = 10_000;
 const rejectionLengthMax = 1_000;
 const unanswered: Partial<Readonly<Record<QueryOutcome, string>>> = {
-  unlisted: 'a DNS query gets no answer: add its network to dns.networks',
-  limited: 'a network makes too many DNS queries: put a cache before the members, or raise dns.queriesPerSecondMax',
+  unlisted: 'dropped a DNS query: add its network to dns.networks',
+  limited: 'a network makes too many DNS queries: put a cache in front of the members, or raise dns.queriesPerSecondMax',
 };
 
-/** Counts and logs what xDS, DNS and the connections to other clusters do. */
+/** Metrics and logs for xDS, DNS and connections to remote clusters. */
 export class MeshTelemetry implements XdsObserver {
   readonly #options: MeshTelemetryOptions;
   readonly #gate: RateGate;
@@ -32,12 +32,12 @@ export class MeshTelemetry implements XdsObserver {
   readonly rejected: XdsObserver['rejected'] = (type, { id: node }, { actor: identity, origin }, why) => {
     this.#options.metrics.xdsRejections.inc({ type });
     const fields = { type, node, identity, origin, why: why.slice(0, rejectionLengthMax) };
-    this.#warn(`rejected ${type}`, 'a client of xDS has rejected a response, and keeps what it had', fields);
+    this.#warn(`rejected ${type}`, 'an xDS client rejected a response and keeps its previous resources', fields);
   };
 
   readonly leftOut: XdsObserver['leftOut'] = ({ namespace, service }, id, why) => {
     this.#options.metrics.xdsLeftOut.inc();
-    this.#warn(why, `clients of xDS do not get an instance: ${why}`, { namespace, service, id });
+    this.#warn(why, `an instance is omitted from xDS responses: ${why}`, { namespace, service, id });
   };
 
   readonly queried = (outcome: QueryOutcome, address: string): void => {

@@ -5,7 +5,7 @@ import type { ReplicaStatus } from '../../core/replica/types.ts';
 import type { WatchCounts } from '../../core/watch/types.ts';
 import { CallTally } from './call-tally.ts';
 
-/** What is asked at each scrape; everything else is told as it happens. */
+/** Values that are read on each scrape. All other metrics are updated as events occur. */
 export interface MetricsSource {
   status(): ReplicaStatus;
   counts(): {
@@ -27,20 +27,20 @@ export interface MetricsSource {
 const latencyBuckets = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const diskBuckets = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
 const loopBuckets = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
-/** Around the heartbeat interval and the election timeout, so fine that a quantile can be read off. */
+/** Dense enough around the heartbeat interval and the election timeout to estimate quantiles. */
 const latenessBuckets = [
   0.001, 0.002, 0.003, 0.005, 0.007, 0.01, 0.015, 0.02, 0.03, 0.04, 0.05, 0.065, 0.08, 0.1, 0.125, 0.15, 0.2, 0.25, 0.3,
   0.4, 0.5, 0.7, 1, 1.5, 2.5, 5,
 ];
-/** Time between two looks at the loop: each wakes the process, and delays that are shorter may not be seen, ms. */
+/** Event loop sampling interval. Each sample wakes the process; shorter delays may be missed. */
 export const loopResolutionMs = 100;
-/** What the lags of the loop hold more than the delay, as wherever prom-client has its defaults. */
+/** prom-client's default sampling interval, which its lag metrics normally include. */
 const lagBaseMs = 10;
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
 /**
- * A count that its source keeps, as a counter; and as a gauge without `_total`, as which the first release had it, for
- * the dashboards that read that.
+ * Exports an externally maintained count as a counter, and also as the gauge without `_total` that the first release
+ * had, for existing dashboards.
  */
 class KeptCount<Label extends string = never> {
   readonly #counter: Counter<Label>;
@@ -59,8 +59,8 @@ class KeptCount<Label extends string = never> {
 }
 
 /**
- * All metrics of one member, in a registry of their own. Labels are constants of the code, or ids of members: nothing
- * that a client chooses. Times are seconds, as Prometheus has them.
+ * All metrics of one member, in their own registry. Label values are constants or member ids, never client input. Times
+ * are in seconds, by Prometheus convention.
  */
 export class MemberMetrics {
   readonly registry = new Registry();
@@ -73,31 +73,31 @@ export class MemberMetrics {
   readonly fallbacksActive = this.#gauge('rollcall_fallbacks_active', 'Services whose calls go to other clusters.');
 
   // Routes, xDS and DNS.
-  readonly routesOverdue = this.#gauge('rollcall_routes_overdue', 'Routes that have passed the date of their review.');
+  readonly routesOverdue = this.#gauge('rollcall_routes_overdue', 'Routes past their review date.');
   readonly xdsRejections = this.#counter('rollcall_xds_rejections_total', 'Responses that a client rejected.', [
     'type',
   ]);
-  readonly xdsLeftOut = this.#counter('rollcall_xds_left_out_total', 'Instances that were left out of xDS answers.');
-  readonly dnsQueries = this.#counter('rollcall_dns_queries_total', 'DNS queries, by how they ended.', ['outcome']);
+  readonly xdsLeftOut = this.#counter('rollcall_xds_left_out_total', 'Instances omitted from xDS responses.');
+  readonly dnsQueries = this.#counter('rollcall_dns_queries_total', 'DNS queries, by outcome.', ['outcome']);
 
-  // Calls of clients.
+  // Client calls.
   readonly calls = new CallTally(
-    this.#counter('rollcall_grpc_calls_total', 'Calls that ended.', ['method', 'code']),
+    this.#counter('rollcall_grpc_calls_total', 'Completed calls.', ['method', 'code']),
     this.#histogram(
       'rollcall_grpc_call_seconds',
-      'Duration of unary calls, from the whole request to the answer.',
+      'Duration of unary calls, from the complete request to the response.',
       latencyBuckets,
       ['method'],
     ),
   );
   readonly openStreams = this.#gauge('rollcall_grpc_open_streams', 'Streams open now.', ['method']);
-  readonly connections = this.#gauge('rollcall_grpc_connections', 'Connections of clients open now.');
+  readonly connections = this.#gauge('rollcall_grpc_connections', 'Open client connections.');
   readonly connectionsRefused = this.#counter(
     'rollcall_grpc_connections_refused_total',
     'Connections closed before their first call.',
     ['cause'],
   );
-  readonly callsInFlight = this.#gauge('rollcall_api_calls_in_flight', 'Calls worked on now.');
+  readonly callsInFlight = this.#gauge('rollcall_api_calls_in_flight', 'Calls in flight.');
   readonly unknownSpecFields = this.#counter(
     'rollcall_unknown_spec_fields_total',
     'Fields of registered instances that this version does not know.',
@@ -112,7 +112,7 @@ export class MemberMetrics {
     ['quota'],
   );
 
-  // The core.
+  // Raft.
   readonly role = this.#gauge('rollcall_raft_role', '1 for the role that the member has.', ['role']);
   readonly hasLeader = this.#gauge('rollcall_raft_has_leader', '1 while the member knows a leader.');
   readonly term = this.#gauge('rollcall_raft_term', 'Current term.');
@@ -126,7 +126,7 @@ export class MemberMetrics {
   readonly leaderships = this.#counter('rollcall_raft_leaderships_total', 'Terms in which this member led.');
   readonly stalls = this.#counter(
     'rollcall_raft_stalls_total',
-    'Times the event loop stood still for over half an election timeout.',
+    'Times the event loop stalled for over half an election timeout.',
   );
   readonly raftLatenessSeconds = this.#histogram(
     'rollcall_raft_lateness_seconds',
@@ -140,7 +140,7 @@ export class MemberMetrics {
     'Last index known durable at the peer; 0 unless this member leads.',
     ['peer'],
   );
-  readonly peerQueuedBytes = this.#gauge('rollcall_peer_queued_bytes', 'Bytes that wait for the peer.', ['peer']);
+  readonly peerQueuedBytes = this.#gauge('rollcall_peer_queued_bytes', 'Bytes queued for the peer.', ['peer']);
   readonly peerDroppedBatches = this.#keptCount(
     'rollcall_peer_dropped_batches',
     'Batches dropped because the queue for the peer was full.',
@@ -149,7 +149,7 @@ export class MemberMetrics {
   readonly peerFailures = this.#counter('rollcall_peer_failures_total', 'Streams to the peer that broke.', ['peer']);
   readonly malformedForwards = this.#counter(
     'rollcall_malformed_forwards_total',
-    'Calls handed on by peers that were not understood.',
+    'Malformed calls forwarded by peers.',
   );
 
   // Storage.
@@ -157,7 +157,7 @@ export class MemberMetrics {
   readonly diskWrittenBytes = this.#counter('rollcall_disk_written_bytes_total', 'Bytes written durably.', ['file']);
   readonly diskWriteSeconds = this.#histogram(
     'rollcall_disk_write_seconds',
-    'Duration of a durable write: until the disk has it.',
+    'Duration of a durable write, including the sync.',
     diskBuckets,
     ['file'],
   );
@@ -165,7 +165,7 @@ export class MemberMetrics {
     'rollcall_other_cluster_heard_total',
     'How often this member heard, once a minute, that two clusters run after a restore or recovery.',
   );
-  readonly logBytes = this.#gauge('rollcall_log_bytes', 'Bytes of the log that is kept.');
+  readonly logBytes = this.#gauge('rollcall_log_bytes', 'Size of the retained log in bytes.');
   readonly diskFreeBytes = this.#gauge('rollcall_disk_free_bytes', 'Free bytes where the data directory is.');
   readonly backupTimestamp = this.#gauge(
     'rollcall_backup_timestamp_seconds',
@@ -173,11 +173,11 @@ export class MemberMetrics {
   );
   readonly backupInterval = this.#gauge(
     'rollcall_backup_interval_seconds',
-    'How often this member is to make a backup; 0: never.',
+    'Configured backup interval; 0 if backups are disabled.',
   );
   readonly writesLimited = this.#gauge(
     'rollcall_writes_limited',
-    '1 while this member leads and refuses writes that need room on the disks.',
+    '1 while this member leads and rejects writes that need disk space.',
   );
   readonly flushedIndex = this.#gauge('rollcall_state_flushed_index', 'Index up to which the state store is durable.');
   readonly flushSeconds = this.#histogram('rollcall_state_flush_seconds', 'Duration of a flush.', latencyBuckets);
@@ -189,12 +189,12 @@ export class MemberMetrics {
   readonly revision = this.#gauge('rollcall_revision', 'Revision applied.');
   readonly instances = this.#gauge('rollcall_instances', 'Instances registered.');
   readonly services = this.#gauge('rollcall_services', 'Services with an instance.');
-  readonly leases = this.#gauge('rollcall_leases', 'Leases that live, those of sessions included.');
-  readonly sessions = this.#gauge('rollcall_sessions', 'Sessions that live, wherever their streams are.');
+  readonly leases = this.#gauge('rollcall_leases', 'Active leases, including session leases.');
+  readonly sessions = this.#gauge('rollcall_sessions', 'Active sessions in the whole cluster.');
   readonly stateBytes = this.#gauge('rollcall_state_bytes', 'Bytes of all records that the member stores.');
-  readonly configKeys = this.#gauge('rollcall_config_keys', 'Keys of configuration.');
-  readonly configBytes = this.#gauge('rollcall_config_bytes', 'Bytes of these keys, former versions included.');
-  readonly expiredLeases = this.#counter('rollcall_expired_leases_total', 'Leases whose end this leader proposed.');
+  readonly configKeys = this.#gauge('rollcall_config_keys', 'Configuration keys.');
+  readonly configBytes = this.#gauge('rollcall_config_bytes', 'Bytes of configuration keys, including old versions.');
+  readonly expiredLeases = this.#counter('rollcall_expired_leases_total', 'Lease expiries proposed by this leader.');
   readonly fenced = this.#gauge(
     'rollcall_fenced',
     '1 while the state differs from the majority and nothing is served.',
@@ -204,18 +204,18 @@ export class MemberMetrics {
     'rollcall_certificate_expires_timestamp_seconds',
     'When the certificate of this member expires; 0 without TLS.',
   );
-  readonly damages = this.#counter('rollcall_disk_damages_total', 'Damaged parts found at the start.', ['part']);
-  readonly hashMismatches = this.#counter('rollcall_state_hash_mismatches_total', 'Comparisons that failed.', ['kind']);
+  readonly damages = this.#counter('rollcall_disk_damages_total', 'Corrupt parts found at startup.', ['part']);
+  readonly hashMismatches = this.#counter('rollcall_state_hash_mismatches_total', 'State hash mismatches.', ['kind']);
 
   // Watches.
   readonly watches = this.#gauge('rollcall_watches', 'Watches open now.');
-  readonly watchesBehind = this.#gauge('rollcall_watches_behind', 'Watches that read too slowly for each change.');
-  readonly watchChangedKeysBytes = this.#gauge('rollcall_watch_changed_keys_bytes', 'What is kept for those, bytes.');
+  readonly watchesBehind = this.#gauge('rollcall_watches_behind', 'Watches too slow to receive every change.');
+  readonly watchChangedKeysBytes = this.#gauge('rollcall_watch_changed_keys_bytes', 'Bytes kept for lagging watches.');
   readonly coalescedBatches = this.#keptCount(
     'rollcall_watch_coalesced_batches',
-    'Batches that named only the outcome.',
+    'Batches that coalesced changes into their final result.',
   );
-  readonly watchBacklogBytes = this.#gauge('rollcall_watch_backlog_bytes', 'Bytes that wait for slow watchers.');
+  readonly watchBacklogBytes = this.#gauge('rollcall_watch_backlog_bytes', 'Bytes queued for slow watchers.');
   readonly watchSnapshotBytes = this.#gauge('rollcall_watch_snapshot_bytes', 'Snapshots held for watchers.');
   readonly watchResets = this.#keptCount('rollcall_watch_resets', 'Watches given a fresh snapshot.');
   readonly watchBatches = this.#keptCount('rollcall_watch_batches', 'Batches sent to watchers.');
@@ -227,7 +227,7 @@ export class MemberMetrics {
     loopBuckets,
   );
   readonly droppedLogLines = this.#keptCount('rollcall_dropped_log_lines', 'Log lines dropped.');
-  readonly droppedSpans = this.#counter('rollcall_dropped_spans_total', 'Spans that the collector does not get.', [
+  readonly droppedSpans = this.#counter('rollcall_dropped_spans_total', 'Spans dropped instead of exported.', [
     'cause',
   ]);
 
@@ -238,14 +238,14 @@ export class MemberMetrics {
     for (const name of ['min', 'max', 'mean', 'p50', 'p90', 'p99']) {
       const lag = this.registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as Gauge;
       const set = lag.set.bind(lag);
-      // prom-client sets the time between two looks. That is about 0 if no look lies between two scrapes.
+      // prom-client reports the time between two samples, or about 0 if there was none since the last scrape.
       const setLag = (labels: Record<string, string>, seconds: number): void =>
         set(labels, Math.max(0, seconds - (loopResolutionMs - lagBaseMs) / 1_000));
       Object.assign(lag, { set: setLag });
     }
   }
 
-  /** From now on each scrape asks this member. */
+  /** Sets the source that each scrape reads. */
   bind(source: MetricsSource): void {
     this.#source = source;
   }
@@ -309,7 +309,7 @@ export class MemberMetrics {
     this.logBytes.set(status.logBytes);
     this.diskFreeBytes.set(status.diskFreeBytes);
     this.writesLimited.set(status.writesLimited ? 1 : 0);
-    // A member that was removed is no peer any more.
+    // Drop the series of removed members.
     for (const gauge of [this.peerConnected, this.peerMatchIndex, this.peerQueuedBytes]) gauge.reset();
     for (const peer of status.peers) {
       const label = { peer: peer.memberId };

@@ -1,9 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 
-/**
- * Lets one line a kind through in a while, so that what a client can cause at will does not fill the log. Kinds are
- * constants of the code.
- */
+/** Allows one log line per kind and interval, so that clients cannot flood the log. Kinds must be constants. */
 export class RateGate {
   readonly #clock: Clock;
   readonly #everyMs: number;
@@ -14,7 +11,7 @@ export class RateGate {
     this.#everyMs = everyMs;
   }
 
-  /** How many of the kind were held back since the last that passed; undefined: hold this one back too. */
+  /** Returns how many lines of this kind were suppressed since the last one, or undefined to suppress this one. */
   pass(kind: string): number | undefined {
     const nowMs = this.#clock.monotonicMs();
     const known = this.#kinds.get(kind);

@@ -41,7 +41,7 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
       return metrics.hashMismatches.inc({ kind: 'split' });
     case 'malformed-forward':
       return metrics.malformedForwards.inc();
-    // Told by the status at each scrape, or by the log alone.
+    // These are covered by the status on each scrape, or only logged.
     case 'forward-failed':
     case 'forming':
     case 'formed':
