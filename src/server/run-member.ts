@@ -377,7 +377,8 @@ class MemberRun {
     return {
       clock: this.#clock,
       tls: this.#tls,
-      onError: (error: unknown) => this.#log.logger.warn({ err: error }, 'an HTTP request failed with an internal error'),
+      onError: (error: unknown) =>
+        this.#log.logger.warn({ err: error }, 'an HTTP request failed with an internal error'),
     };
   }
 

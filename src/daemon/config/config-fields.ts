@@ -172,7 +172,7 @@ export function duration(min: string, max: string) {
 export function network() {
   return leaf((value): Network | WrongValue => {
     const parsed = typeof value === 'string' ? parseNetwork(value) : undefined;
-    return parsed ?? refused(value, 'write a network in CIDR notation, such as "10.0.0.0/8"');
+    return parsed ?? refused(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
   });
 }
 

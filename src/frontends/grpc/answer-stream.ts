@@ -8,17 +8,17 @@ import type { MethodName } from './observer.ts';
 import type { OpenStreams } from './open-streams.ts';
 import { callStatusOf } from './status-errors.ts';
 
-/** Makes the answers to a request, each one when the client has taken the last one. */
+/** Produces the responses to a request, each after the client has consumed the previous one. */
 export type Answers = (request: Buffer, caller: Caller, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 export interface AnswerStreamOptions {
   readonly name: MethodName;
   readonly onClosed: () => void;
-  /** A client that takes no answer for so long loses the stream. Default: it may take its time. */
+  /** The stream is ended if the client reads nothing for this long. Default: no timeout. */
   readonly stallMsMax?: number;
 }
 
-/** One stream of answers to one request. */
+/** A server-streaming call. */
 export class AnswerStream {
   readonly caller: Caller;
   readonly #call: ServerWritableStream<Buffer, Buffer>;
@@ -33,7 +33,7 @@ export class AnswerStream {
     this.#options = options;
     this.#record = new StreamRecord(context, options.name);
     this.caller = callerOfStream(context, call);
-    // This comes at the end of every call.
+    // Emitted at the end of every call.
     call.on('cancelled', () => this.#close());
   }
 
@@ -44,7 +44,7 @@ export class AnswerStream {
     this.#close();
   }
 
-  /** Until the last answer or the end of the stream. Never rejects. */
+  /** Sends responses until they run out or the stream ends. Never rejects. */
   async run(answers: Answers): Promise<void> {
     const { signal } = this.#stop;
     try {
@@ -62,7 +62,7 @@ export class AnswerStream {
     }
   }
 
-  /** Resolves when the client has room for more, or has left. */
+  /** Resolves when the client can accept more, or has disconnected. */
   #sent(bytes: Buffer): Promise<void> {
     const { stallMsMax } = this.#options;
     return new Promise((resolve) => {
@@ -72,7 +72,7 @@ export class AnswerStream {
         resolve();
       };
       const stalled = (): void => {
-        this.endWith(new RollcallError('DEADLINE', `the client took nothing for ${stallMsMax} ms; call again`));
+        this.endWith(new RollcallError('DEADLINE', `the client read nothing for ${stallMsMax} ms; call again`));
       };
       const timer = stallMsMax === undefined ? undefined : this.#context.clock.setTimer(stallMsMax, stalled);
       this.#stop.signal.addEventListener('abort', end);
@@ -88,7 +88,7 @@ export class AnswerStream {
   }
 }
 
-/** The handler of a method whose answers come one by one. */
+/** Creates the handler for a server-streaming method. */
 export function answerHandler(
   context: CallContext,
   open: OpenStreams<AnswerStream>,

@@ -14,7 +14,7 @@ import type { CallOutcome, GrpcObserver, MethodName } from './observer.ts';
 import { callStatusOf } from './status-errors.ts';
 import type { UnaryMethod } from './unary-call.ts';
 
-/** What all handlers in this folder use. */
+/** Dependencies shared by all handlers in this folder. */
 export interface CallContext {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
@@ -25,13 +25,13 @@ export interface CallContext {
   readonly responseBytes?: SharedQuota;
   /** Whether the member listens only on loopback. Default: it does not. */
   readonly isLoopbackOnly?: () => boolean;
-  /** Default: nobody is known. */
+  /** Default: all callers are anonymous. */
   readonly callers?: Callers;
-  /** Closes the connection of a caller's origin, once what was sent has had time to leave. */
+  /** Closes a caller's connection after a short delay to flush pending data. */
   readonly disconnect?: (origin: string) => void;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
-  /** Gets each unary method, for the other front ends. */
+  /** Registers each unary method, for the other front ends. */
   readonly onUnary?: (method: UnaryMethod<unknown>) => void;
 }
 
@@ -46,25 +46,25 @@ export function callerOf({ callers }: CallContext, call: AnyCall): Caller {
   return { ...(callers?.of(call) ?? { actor: anonymous }), origin: call.getPeer() };
 }
 
-/** The same for a stream, whose rights are checked again when they change. */
+/** Like `callerOf`, for a stream, whose permissions are rechecked when they change. */
 export function callerOfStream(context: CallContext, call: AnyCall): Caller {
   return { ...callerOf(context, call), uses: new StreamUses() };
 }
 
 /**
- * The same, with the deadline of a unary call by the monotonic clock. The call has it by the wall clock, and does not
- * notice if that clock has jumped since the call arrived.
+ * Like `callerOf`, plus the deadline of a unary call on the monotonic clock. The call itself uses the wall clock, and
+ * would not notice a clock jump since it arrived.
  */
 export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller {
   const deadlineMs = context.clock.monotonicMs() + msLeft(context, call);
   const origin = call.getPeer();
   const address = (): string | undefined => reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
   const known = { actor: anonymous, origin, deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs, address };
-  // Each call passes here. To spread objects, or to add fields later, takes several times as long.
+  // Hot path: spreading objects or adding fields later is several times slower.
   return Object.assign(known, context.callers?.of(call));
 }
 
-/** Opens a stream once its caller is known: to check the token of another issuer takes time. */
+/** Opens a stream once its caller is authenticated, which is asynchronous for external JWTs. */
 export function openForCaller(context: CallContext, call: AnyCall & EventEmitter, open: () => void): void {
   const fail = (thrown: unknown): void => void call.emit('error', callStatusOf(toCallerError(context, thrown)));
   const begin = (): void => {
@@ -105,13 +105,13 @@ export function toCallerError(context: CallContext, error: unknown): RollcallErr
   return internalError();
 }
 
-/** How a call ended for its client: an answer that came too late is not a success. */
+/** How a call ended for its client: a response that came too late is not a success. */
 export function outcomeOf(context: CallContext, call: AnyCall, error: RollcallError | undefined): CallOutcome {
   if (!call.cancelled) return error === undefined ? 'OK' : error.code;
   return msLeft(context, call) <= 0 ? 'DEADLINE_EXCEEDED' : 'CANCELLED';
 }
 
-/** Tells the observer once how a stream ended. */
+/** Reports a stream's outcome to the observer, once. */
 export class StreamRecord {
   readonly #context: CallContext;
   readonly #method: MethodName;

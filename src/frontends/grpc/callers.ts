@@ -14,20 +14,20 @@ export interface CredentialedCall {
 /** Health checks and reflection need no credential. */
 const openPath = /^\/grpc\.(?:health|reflection)\./;
 
-/** A call of grpc-js does not show its connection. So each call gets this header, whatever its client has sent. */
+/** grpc-js does not expose a call's connection, so this header carries it. Any client value is overwritten. */
 export const connectionHeader = 'rollcall-connection';
 
-/** Finds out who makes a call. */
+/** Authenticates calls. */
 export class Callers {
   readonly #credentials: Credentials;
-  /** Of calls whose token took time. */
+  /** Results of asynchronous token verification. */
   readonly #verified = new WeakMap<CredentialedCall, Verdict>();
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
   }
 
-  /** Why a call is refused before anything of it is read; undefined: it is not. Each call has to pass here first. */
+  /** Returns why a call is rejected before its body is read, if it is. Every call must pass this check first. */
   refusal(path: string, connectionId: string, hasToken: boolean): StreamRefusal | undefined {
     const refusal = hasToken ? undefined : this.#credentials.refusalOf(connectionId);
     return refusal === undefined || openPath.test(path)
@@ -35,12 +35,12 @@ export class Callers {
       : { code: status.UNAUTHENTICATED, message: refusal };
   }
 
-  /** Wait for it before `of`. Undefined for most calls: nothing takes time. */
+  /** Await this before calling `of`. Returns undefined for most calls, which need no asynchronous work. */
   prepare(call: CredentialedCall): Promise<void> | undefined {
     return this.#credentials.verify(tokenOf(call))?.then((verdict) => void this.#verified.set(call, verdict));
   }
 
-  /** Throws UNAUTHENTICATED if neither the connection nor the call has a credential that counts. */
+  /** Throws UNAUTHENTICATED if neither the connection nor the call has a valid credential. */
   of(call: CredentialedCall): Identity {
     const connectionId = call.connectionId ?? headerOf(call, connectionHeader) ?? '';
     return this.#credentials.identityOf(connectionId, tokenOf(call), this.#verified.get(call));

@@ -13,13 +13,13 @@ export interface ClientListenerOptions {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
   readonly observer: GrpcObserver;
-  /** Default: none; a caller with TLS is refused. */
+  /** Default: none; a caller with TLS is rejected. */
   readonly tls?: TlsSource | undefined;
   /** Takes over a connection that speaks HTTP/2, decrypted. Its first bytes are back in its buffer. */
   readonly onConnection: (socket: Socket) => void;
 }
 
-/** Time for the last frames of a connection to leave. */
+/** Grace period for flushing a connection's last frames. */
 const leaveMs = 100;
 
 /**
@@ -31,7 +31,7 @@ export class ClientListener {
   readonly #server: Server;
   readonly #door: TlsDoor | undefined;
   readonly #sockets = new Set<Socket>();
-  /** The origins of those that are about to be closed. */
+  /** Origins of the connections that are about to be closed. */
   readonly #leaving = new Set<string>();
   /** Open connections by address; no entry is zero. */
   readonly #perAddress = new Map<string, number>();
@@ -153,5 +153,5 @@ export class ClientListener {
 }
 
 function ignore(): void {
-  // Errors of a refused connection do not matter.
+  // Errors of a rejected connection do not matter.
 }

@@ -4,18 +4,18 @@ import type { Clock } from '../../base/clock.ts';
 import type { StreamRefusal } from '../../core/transport/stream-guard.ts';
 import type { GrpcLimits } from './limits.ts';
 
-/** What speaks HTTP/2 on the clients' port: `src/frontends/grpc/wire`, or the server of grpc-js. */
+/** HTTP/2 implementations for the client port: `src/frontends/grpc/wire`, or the grpc-js server. */
 export const wireNames = ['rollcall', 'grpc-js'] as const;
 export type WireName = (typeof wireNames)[number];
 
 export interface WireOptions {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
-  /** Why a call is refused before anything of it is read; undefined: it is not. */
+  /** Returns why a call is rejected before its body is read, if it is. */
   readonly refusal: (path: string, connectionId: string, hasToken: boolean) => StreamRefusal | undefined;
 }
 
-/** Turns connections into calls of handlers. Add all services before the first connection. */
+/** Dispatches the calls on connections to handlers. Add all services before the first connection. */
 export interface Wire {
   addService(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void;
   /** The first bytes of the socket are the preface of HTTP/2. */

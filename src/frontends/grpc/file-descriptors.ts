@@ -79,7 +79,7 @@ function addDependency(file: File, type: protobuf.ReflectionObject | null): void
   if (name !== file.name && !file.dependency.includes(name)) file.dependency.push(name);
 }
 
-/** protobufjs names the entries of a map as the field, and types as they are seen from the message. */
+/** Corrects protobufjs, which names map entries after their field and uses relative type names. */
 function messageDescriptor(type: protobuf.Type): descriptor.IDescriptorProto {
   const message = type.toDescriptor('proto3');
   const entries = message.nestedType ?? [];

@@ -40,17 +40,17 @@ export interface GrpcServerOptions {
   readonly tls?: ClientTlsOptions | undefined;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
-  /** Default: tokens of others are not accepted. */
+  /** By default, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
-  /** Default: its quotas are in no metrics. */
+  /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
-  /** Called for a bug that has failed a call. */
+  /** Called when a call fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
 
-/** The pause that a stopping member asks of its clients: short, as other members serve them at once. */
+/** Retry delay for clients of a stopping member. It is short because other members can serve them immediately. */
 const stoppingRetryAfterMs = 100;
 /** How often a drain checks whether the last session or connection has ended. */
 const drainPollMs = 10;
@@ -70,7 +70,7 @@ export class GrpcServer {
   readonly #streams: readonly OpenStreams<EndableStream>[];
   readonly #sessions: readonly OpenStreams<MovableStream>[];
   readonly #rules: Access | undefined;
-  /** The rules by which all open streams were allowed. */
+  /** Revision of the access rules against which the open streams were last checked. */
   #reviewedRevision = 0;
   #isLoopbackOnly = false;
   #state: 'new' | 'listening' | 'draining' = 'new';
@@ -133,12 +133,12 @@ export class GrpcServer {
     return this.#listener.listen(host, port);
   }
 
-  /** Sets the answer of the health service, which is false at first. */
+  /** Sets the status of the health service, which is false at first. */
   setServing(serving: boolean): void {
     if (this.#state !== 'draining') this.#health.setServing(serving);
   }
 
-  /** Ends the streams of callers whose credentials or rights have gone. Call it when rights change, and each second. */
+  /** Ends streams whose callers are no longer authorized. Call when permissions change, and once per second. */
   reviewStreams(): void {
     const rules = this.#rules;
     if (rules === undefined) return;
@@ -184,7 +184,7 @@ export class GrpcServer {
     this.#listener.destroyAll();
   }
 
-  /** Resolves when `isDone`, or when the time is over. */
+  /** Resolves when `isDone`, or at the deadline. */
   #until(isDone: () => boolean, untilMs: number): Promise<void> {
     return new Promise((resolve) => {
       const look = (): void => {
@@ -196,10 +196,10 @@ export class GrpcServer {
   }
 }
 
-/** Whoever adds a method has to say who may call it. */
+/** Every method must declare its permission. */
 function assertGuarded(definition: ServiceDefinition, permissions: Permissions): void {
   for (const { path } of Object.values(definition)) {
     const name = guardedName(path);
-    assert(Object.hasOwn(permissions, name), () => `nothing says who may call the method ${name}`);
+    assert(Object.hasOwn(permissions, name), () => `no permission is declared for the method ${name}`);
   }
 }

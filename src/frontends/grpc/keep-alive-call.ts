@@ -10,16 +10,16 @@ import { asBuffer } from './method-table.ts';
 import { renderKeepAlive } from './render-keep-alive.ts';
 import { callStatusOf } from './status-errors.ts';
 
-/** One request: what it asks, and its answer once there. */
+/** One request, and its response once available. */
 interface Renewal {
   readonly leaseIds: readonly number[];
   answer: Uint8Array | undefined;
 }
 
 /**
- * One KeepAlive stream. Each request is answered by one response in the order asked; what arrives in one turn of the
- * loop goes to the use case as one batch. Requests not yet answered are bounded by `keepAliveUnansweredMax`, an answer
- * that HTTP/2 has not taken counting as none: beyond, the stream is not read, and flow control holds the client.
+ * One KeepAlive stream. Each request gets one response, in order. Requests from the same event loop turn are renewed as
+ * one batch. A request is in flight until HTTP/2 accepts its response. At `keepAliveUnansweredMax` such requests,
+ * reading pauses and flow control holds back the client.
  */
 export class KeepAliveCall {
   readonly caller: Caller;
@@ -28,13 +28,13 @@ export class KeepAliveCall {
   readonly #context: CallContext;
   readonly #record: StreamRecord;
   readonly #onClosed: () => void;
-  /** In the order asked; `#unasked` are the last of them. */
+  /** In request order. `#unasked` is the tail that has not been submitted yet. */
   readonly #waiting: Renewal[] = [];
   #unasked: Renewal[] = [];
   /** Invariant: #unanswered >= #waiting.length; the difference is written and not yet taken by HTTP/2. */
   #unanswered = 0;
   #turn: Timer | undefined;
-  /** The client sends no more, or is heard no more. */
+  /** The client has finished sending, or its input is now ignored. */
   #inputEnded = false;
   #failure: RollcallError | undefined;
   #ended = false;
@@ -54,11 +54,11 @@ export class KeepAliveCall {
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     // Also if the client cancels: without unanswered requests, that is a normal end.
     call.on('end', () => this.#endInput(undefined));
-    // This comes at the end of every call, even a successful one.
+    // Emitted at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 
-  /** Takes no more requests, answers those taken, then ends the stream with `error`. */
+  /** Stops accepting requests, responds to those in flight, then ends the stream with `error`. */
   endWith(error: RollcallError): void {
     this.#endInput(error);
   }
@@ -112,7 +112,7 @@ export class KeepAliveCall {
       .renew(ids, this.caller)
       .then((results) => this.#answer(batch, ids, results))
       .catch((thrown: unknown) => {
-        // Answers must be in order, so nothing after a failed batch can be answered.
+        // Responses must stay in order, so none can follow a failed batch.
         this.#waiting.length = Math.min(this.#waiting.length, this.#positionOf(batch));
         this.#endInput(toCallerError(this.#context, thrown));
       });

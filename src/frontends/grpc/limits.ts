@@ -2,14 +2,14 @@ import { apiBounds } from '../../base/limits/bounds.ts';
 
 const kib = 1024;
 
-/** Limits what a client can make a member hold or do before a use case runs. */
+/** Limits on the memory and work that a client can consume before a handler runs. */
 export interface GrpcLimits {
   /**
    * A request message. Above the limit of the API, so that a slightly larger request gets INVALID_FIELD; beyond this it
    * gets RESOURCE_EXHAUSTED before it is read. Default 1 MiB + 64 KiB.
    */
   readonly receiveBytesMax: number;
-  /** An answer: a page with its header and token. Default 4 MiB + 64 KiB. */
+  /** A response: a page with its header and token. Default 4 MiB + 64 KiB. */
   readonly sendBytesMax: number;
   /** Concurrent calls on one connection. HTTP/2 announces it, and clients queue further ones. Default 128. */
   readonly streamsPerConnectionMax: number;
@@ -17,23 +17,23 @@ export interface GrpcLimits {
   readonly headerListBytesMax: number;
   /** Frames of one header block. Default 9: one and its continuations. */
   readonly headerFramesMax: number;
-  /** Unsent answers of one connection, MB (10^6); from there on, it gets no new streams. Default 32. */
+  /** Unsent responses per connection, in MB (10^6), at which new streams are rejected. Default 32. */
   readonly sessionMemoryMb: number;
-  /** Unsent bytes in the socket of a connection; from there on, it is not read. Default 256 KiB. */
+  /** Unsent bytes in a socket at which reading pauses. Default 256 KiB. */
   readonly socketBytesMax: number;
-  /** Requests above 64 KiB that one connection may send at a time, together. The others wait. Default 8 MiB. */
+  /** Total size of concurrent requests above 64 KiB per connection. Further ones wait. Default 8 MiB. */
   readonly largeRequestsBytesMax: number;
-  /** Frames that bring no call forward: so many at once, and so many a second. Defaults 1,000 and 100. */
+  /** Burst and rate limit for frames that advance no call. Defaults 1,000 and 100. */
   readonly idleFramesMax: number;
   readonly idleFramesPerSecond: number;
-  /** The reset of a younger stream is such a frame. Default 100 ms. */
+  /** Resetting a stream younger than this counts against `idleFramesMax`. Default 100 ms. */
   readonly earlyResetMs: number;
   /** From the last byte for a client until its socket is destroyed. Default 5 s. */
   readonly closeMsMax: number;
-  /** Time between two pings, and the time limit for its answer. Defaults 20 s, 10 s. */
+  /** Ping interval and ping timeout. Defaults 20 s, 10 s. */
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** A ping that measures bandwidth waits so long, or until so much data was sent. Defaults 250 ms, 32 KiB. */
+  /** A bandwidth ping's ACK is held for this long, or until this much data was sent. Defaults 250 ms, 32 KiB. */
   readonly pingHoldMs: number;
   readonly pingHoldBytesMax: number;
   /** A connection without any call is closed after this. Default 15 min. */
@@ -53,10 +53,10 @@ export interface GrpcLimits {
   readonly sessionCloseDelayMs: number;
   /** How long a stopping member waits for sessions to move to other members. Default 1 s. */
   readonly sessionLeaveMsMax: number;
-  /** Unsent answers of one session stream; at this many, the stream is not read. Default 64. */
+  /** Unsent responses of one session stream; at this many, the stream is not read. Default 64. */
   readonly sessionUnsentMax: number;
   /**
-   * Unsent answers and notices of one session stream; at this many, it ends with OVERLOADED, and the next stream
+   * Unsent responses and notices of one session stream; at this many, it ends with OVERLOADED, and the next stream
    * reports the losses again. Far more than can be lost in one turn of the event loop. Default 10,000.
    */
   readonly sessionUnsentEndMax: number;

@@ -18,7 +18,7 @@ export class LocalCalls {
   /** @param request The encoded message of the method. Rejects with RollcallError. */
   async run(name: string, request: Uint8Array, caller: Caller, call: EndingCall): Promise<Uint8Array> {
     const method = this.#methods.get(name as MethodName);
-    if (method === undefined) throw new RollcallError('UNKNOWN_METHOD', `there is no call ${name} without a stream`);
+    if (method === undefined) throw new RollcallError('UNKNOWN_METHOD', `there is no unary method ${name}`);
     const { clock, observer } = this.#context;
     const startedMs = clock.monotonicMs();
     const ended = (outcome: 'OK' | RollcallError['code']): void =>

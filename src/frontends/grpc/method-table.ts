@@ -1,11 +1,10 @@
 import type { MethodDefinition, ServiceDefinition } from '@grpc/grpc-js';
 
-/** How a method is called: one request and one answer, one request and a stream of answers, or a stream of both. */
 export type MethodShape = 'unary' | 'server-stream' | 'bidi';
 
 /**
  * A service for grpc-js whose messages stay bytes in both directions: requests are decoded by the strict parsers of
- * src/registry/api, answers are written by the render functions of this folder.
+ * src/registry/api, responses are written by the render functions of this folder.
  *
  * @param fullName As in the proto files, e.g. `rollcall.v1.Registry`.
  */
@@ -30,7 +29,7 @@ function same(bytes: Buffer): Buffer {
   return bytes;
 }
 
-/** V8 keeps so small an array in its heap, and must move it out to share its memory. */
+/** V8 keeps arrays this small on its heap, and must move them out to share their memory. */
 const copiedBytesMax = 64;
 
 /** The same bytes as a Buffer, which grpc-js needs. */

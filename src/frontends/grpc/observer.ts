@@ -18,7 +18,7 @@ export interface GrpcObserver {
   streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
   connectionRefused(cause: RefusalCause, address: string): void;
-  /** A bug has failed a request. Default: the member treats it as fatal, so that tests notice. */
+  /** A request failed with an internal error. By default this is fatal, so that tests notice. */
   requestFailed?(error: unknown): void;
   /** Fields of a spec that this version does not know. */
   unknownFields(count: number): void;

@@ -4,14 +4,14 @@ import type { RollcallError } from '../../base/errors.ts';
 
 /** A stream that a member can end by itself. */
 export interface EndableStream {
-  /** Who may lose the right to it. Undefined: anybody may have it. */
+  /** The caller whose permissions are rechecked; undefined for a public stream. */
   readonly caller: Caller | undefined;
   endWith(error: RollcallError): void;
 }
 
-/** One whose client can go on at another member. */
+/** A stream whose client can continue on another member. */
 export interface MovableStream extends EndableStream {
-  /** Asks the client to do so, and serves it until then. */
+  /** Asks the client to move, and serves it until it has. */
   sendAway(): void;
 }
 

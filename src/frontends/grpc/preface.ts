@@ -1,4 +1,4 @@
-/** What a new connection speaks: HTTP/2, something else, or not clear yet. */
+/** The detected protocol of a new connection; `more` if more bytes are needed. */
 export type PrefaceVerdict = 'http2' | 'more' | 'tls' | 'http1' | 'garbage';
 
 // RFC 9113 section 3.4: these bytes, then a SETTINGS frame. Section 4.1: its type is the fourth byte of nine.
@@ -6,14 +6,14 @@ const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 const frameHeaderBytes = 9;
 const frameTypeAt = preface.length + 3;
 const settingsFrame = 4;
-/** Nothing is read beyond this before the verdict. */
+/** The most bytes needed to detect the protocol. */
 export const prefaceBytes: number = preface.length + frameHeaderBytes;
 
 const http1Method = /^(?:GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT|TRACE) /;
 const longestMethodBytes = 8;
 const tlsHandshake = 0x16;
 
-/** Judges the first bytes of a connection; `bytes` is all that has come so far. */
+/** Detects the protocol from all bytes received so far. */
 export function judgePreface(bytes: Buffer): PrefaceVerdict {
   if (bytes.length === 0) return 'more';
   if (bytes[0] === tlsHandshake) return 'tls';
@@ -29,7 +29,7 @@ export function judgePreface(bytes: Buffer): PrefaceVerdict {
 export const otherProtocolText =
   'This port speaks gRPC over HTTP/2. For metrics and health, use the HTTP port of the member.\n';
 
-/** The answer to a browser or curl on the wrong port. */
+/** The response to a browser or curl on the wrong port. */
 export const http1Answer: string = [
   'HTTP/1.1 400 Bad Request',
   'Content-Type: text/plain; charset=utf-8',

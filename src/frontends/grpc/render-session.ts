@@ -5,7 +5,7 @@ import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { writeResponseHeader } from '../../gen/responses.ts';
 import type { LostInstance } from '../../core/state-machine/types.ts';
 
-// Answers of a session's stream as bytes; the numbers are those of the fields in proto/rollcall/v1/registry.proto.
+// Encodes session stream responses. Field numbers are from proto/rollcall/v1/registry.proto.
 const writer = new WireWriter();
 const lostCauses: Readonly<Record<LostInstance['cause'], number>> = { superseded: 1, deregistered: 2 };
 

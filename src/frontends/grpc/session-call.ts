@@ -20,7 +20,7 @@ import { callStatusOf } from './status-errors.ts';
 
 /**
  * One Session stream. Its first message opens the session, which gets all further messages. While the session is full,
- * or the client does not read its answers, the stream is not read, and flow control stops the client.
+ * or the client does not read its responses, the stream is not read, and flow control stops the client.
  *
  * If the client closes its side, the session ends. If the call is cancelled, only the stream ends. But Node's HTTP/2
  * client closes its side before it resets the stream, and a broken connection can look the same for a moment. So a
@@ -35,7 +35,7 @@ export class SessionStreamCall implements SessionSink {
   readonly #record: StreamRecord;
   readonly #onClosed: () => void;
   #session: SessionCall | undefined;
-  /** Unsent answers. */
+  /** Unsent responses. */
   #unsent = 0;
   #paused = false;
   #closing: Timer | undefined;
@@ -59,7 +59,7 @@ export class SessionStreamCall implements SessionSink {
     this.#onClosed = onClosed;
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     call.on('end', () => this.#endInput());
-    // This comes at the end of every call, even a successful one.
+    // Emitted at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 

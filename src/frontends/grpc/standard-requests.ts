@@ -10,11 +10,11 @@ import { callStatusOf } from './status-errors.ts';
 /**
  * Checks the requests of the standard services (health, reflection) before their packages decode and answer them. The
  * packages leave malformed requests to grpc-js, which reports INTERNAL, and they repeat names of the request in the
- * answer, where a long one would make trailers that no client accepts.
+ * response, where a long one would make trailers that no client accepts.
  */
 export const standardRequestBytesMax = 1_024;
 
-/** What the handler gets instead of a refused request. */
+/** What the handler gets instead of a rejected request. */
 class RefusedRequest {
   readonly error: RollcallError;
 
@@ -59,7 +59,7 @@ function decoded(bytes: Buffer, decode: (bytes: Buffer) => unknown): unknown {
   }
 }
 
-/** One request. */
+/** Wraps a handler that takes a single request. */
 function checkedCall(handler: Handler, answersByStream: boolean): Handler {
   return (call, callback) => {
     const { request } = call;
@@ -70,8 +70,8 @@ function checkedCall(handler: Handler, answersByStream: boolean): Handler {
 }
 
 /**
- * Many requests. The packages answer each at once, even if the client does not read. This stops reading from such a
- * client.
+ * Wraps a client-streaming handler. The packages respond to each request even if the client does not read, so this adds
+ * backpressure.
  */
 function checkedStream(handler: Handler): Handler {
   return (call, callback) => {

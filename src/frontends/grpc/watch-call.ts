@@ -22,7 +22,7 @@ export class WatchCall implements WatchSink {
   readonly #session: WatchSession;
   readonly #onClosed: () => void;
   #queuedBytes = 0;
-  /** True from a `send` that answered false until `drained`. */
+  /** True from a `send` that returned false until `drained`. */
   #blocked = false;
   #inputEnded = false;
   #ended = false;
@@ -44,7 +44,7 @@ export class WatchCall implements WatchSink {
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     // Also if the client cancels: without a watch, that is a normal end.
     call.on('end', () => this.#endInput());
-    // This comes at the end of every call, even a successful one.
+    // Emitted at the end of every call, even a successful one.
     call.on('cancelled', () => this.#close());
   }
 

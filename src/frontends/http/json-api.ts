@@ -132,6 +132,8 @@ export function encoded(type: DescMessage, json: JsonValue, { registry }: ApiTyp
   } catch (error) {
     const { message } = error as Error;
     const [, field, why = ''] = /^cannot decode field \S+\.(\w+) from JSON: (.*)$/s.exec(message) ?? [];
-    throw field === undefined ? invalidField('body', `is not a ${type.typeName}: ${message}`) : invalidField(field, why);
+    throw field === undefined
+      ? invalidField('body', `is not a ${type.typeName}: ${message}`)
+      : invalidField(field, why);
   }
 }

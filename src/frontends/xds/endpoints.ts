@@ -43,7 +43,9 @@ export function usableInstances(set: ServiceSet, onLeftOut: (instance: Candidate
 }
 
 function problemOf({ address }: Candidate): string | undefined {
-  return isIP(address) !== 0 && !address.includes('%') ? undefined : 'xDS does not support host names; register an IP address';
+  return isIP(address) !== 0 && !address.includes('%')
+    ? undefined
+    : 'xDS does not support host names; register an IP address';
 }
 
 /**

@@ -16,7 +16,7 @@ export interface GrpcTelemetryOptions {
 /** Minimum interval between client-triggered log lines of the same kind. */
 const lineEveryMs = 10_000;
 
-/** How long a stream was open, or a caller waited for others, says nothing of how fast it was served. */
+/** Streaming and blocking methods, whose duration does not measure latency. */
 const lasting: ReadonlySet<MethodName> = new Set(
   allMethods.filter((method) => !('handle' in method)).map(({ name }) => name),
 );

@@ -16,7 +16,8 @@ const lineEveryMs = 10_000;
 const rejectionLengthMax = 1_000;
 const unanswered: Partial<Readonly<Record<QueryOutcome, string>>> = {
   unlisted: 'dropped a DNS query: add its network to dns.networks',
-  limited: 'a network makes too many DNS queries: put a cache in front of the members, or raise dns.queriesPerSecondMax',
+  limited:
+    'a network makes too many DNS queries: put a cache in front of the members, or raise dns.queriesPerSecondMax',
 };
 
 /** Metrics and logs for xDS, DNS and connections to remote clusters. */
@@ -32,7 +33,7 @@ export class MeshTelemetry implements XdsObserver {
   readonly rejected: XdsObserver['rejected'] = (type, { id: node }, { actor: identity, origin }, why) => {
     this.#options.metrics.xdsRejections.inc({ type });
     const fields = { type, node, identity, origin, why: why.slice(0, rejectionLengthMax) };
-    this.#warn(`rejected ${type}`, 'an xDS client rejected a response and keeps its previous resources', fields);
+    this.#warn(`rejected ${type}`, 'an xDS client has rejected a response and keeps its old resources', fields);
   };
 
   readonly leftOut: XdsObserver['leftOut'] = ({ namespace, service }, id, why) => {

@@ -57,7 +57,7 @@ describe('JSON', () => {
     expect(await post('traffic/resolve', { servise: 'web' })).toMatchObject([400, { field: 'body' }]);
     expect(await post('traffic/resolve', '{')).toMatchObject([400, { field: 'body' }]);
     const latin = Buffer.from(JSON.stringify({ instance: { ...instance, metadata: { owner: 'José' } } }), 'latin1');
-    expect(await post('registry/register', latin)).toMatchObject([400, { detail: 'body: is not in UTF-8' }]);
+    expect(await post('registry/register', latin)).toMatchObject([400, { detail: 'body: is not valid UTF-8' }]);
     expect(await post('traffic/unknown', {})).toMatchObject([404, { reason: 'UNKNOWN_METHOD' }]);
     expect(await get('/api/v1/traffic/resolve?servise=web')).toMatchObject([400, { field: 'servise' }]);
     expect(await get('/api/v1/traffic/resolve?service=web&service=db')).toMatchObject([400, { field: 'service' }]);

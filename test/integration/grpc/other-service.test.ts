@@ -144,5 +144,5 @@ it.each(['the member stops', 'its caller loses the right to it'])('its stream en
 
 it('a member does not start with a method of which nothing says who may call it', () => {
   const forget = (service: GrpcService): GrpcService => ({ ...service, permissions: { [say]: { on: 'anybody' } } });
-  expect(() => setUp(forget)).toThrow(`nothing says who may call the method ${listen}`);
+  expect(() => setUp(forget)).toThrow(`no permission is declared for the method ${listen}`);
 });

@@ -399,7 +399,7 @@ describe('header blocks', () => {
     const decoder = new HeaderDecoder();
     expect(decoder.decode(Buffer.concat([kept(4_096 - 33), Buffer.alloc(10_000, 0xbe)]), 16_384)).toBeUndefined();
     expect(decoder.decode(Buffer.of(0xbe), 16_384)).toHaveLength(1);
-    expect(() => decoder.decode(Buffer.concat([kept(4_096 - 32), Buffer.of(0xbe)]), 16_384)).toThrow('no table has');
+    expect(() => decoder.decode(Buffer.concat([kept(4_096 - 32), Buffer.of(0xbe)]), 16_384)).toThrow('table index');
   });
 
   it('begin with the size of the table after the client has changed it', async () => {

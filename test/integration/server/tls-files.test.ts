@@ -43,7 +43,7 @@ it('an authority without the one that signed it is refused by `rollcall check`',
   const clientCa = fileOf('clients.crt');
   writeFileSync(clientCa, own.certificate);
   const expiry = (): Promise<number> => expiryOf({ ...paths, clientCa }, 'a');
-  await expect(expiry()).rejects.toThrow('has the authority CN=a without the one that signed it; add CN=members');
+  await expect(expiry()).rejects.toThrow('has the CA CN=a without its issuer; add CN=members');
   writeFileSync(clientCa, own.certificate + authority.certificate);
   expect(await expiry()).toBeGreaterThan(nowMs);
 });

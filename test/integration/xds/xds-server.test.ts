@@ -96,7 +96,7 @@ it('a member without a leader gives a new client what it has, but does not keep 
   const call = open(['web']);
   expect(call.answers).toHaveLength(1);
   clock.advance(xdsBounds.silentMsMax + 1_000);
-  expect(call.details).toContain('hears no leader');
+  expect(call.details).toContain('no contact with a leader');
 });
 
 it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
@@ -154,10 +154,10 @@ it('a client hears only of the services that it may read, and of others once it 
 it('a member refuses streams beyond its limit, and takes new ones when others have ended', () => {
   const { open } = setUp();
   const [first] = Array.from({ length: xdsBounds.streamsMax }, () => open([]));
-  expect(open([]).details).toContain('10000 streams of xDS, the maximum');
+  expect(open([]).details).toContain('10000 xDS streams, the maximum');
   first?.emit('error', { details: '' });
   first?.emit('data', Buffer.of(0xff));
-  expect(first?.details).toContain('no message of xDS v3');
+  expect(first?.details).toContain('not a valid xDS v3 message');
   expect(open([]).details).toBeUndefined();
 });
 

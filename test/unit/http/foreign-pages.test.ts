@@ -67,7 +67,7 @@ it('programs call the member by any name, except where no program did before', a
   for (const headers of [{}, undici]) {
     expect(await answerTo({ ...headers, host: 'a.example:7403' })).toBe('passes');
     await expect(refuse({ ...headers, host: 'a.example:7403' }, strict)).rejects.toThrow(
-      'this member does not know its name "a.example:7403": use an address, add the name to listen.webNames, or send',
+      'unknown host name "a.example:7403": use an address, add the name to listen.webNames, or send',
     );
     expect(await answerTo({ ...headers, host: 'own.example' }, strict)).toBe('passes');
   }

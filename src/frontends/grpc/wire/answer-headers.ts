@@ -1,4 +1,4 @@
-// The headers and trailers of gRPC's answers.
+// Headers and trailers of gRPC responses.
 import type { Metadata } from '@grpc/grpc-js';
 import type { Clock } from '../../../base/clock.ts';
 import { encodeHeaders } from './hpack.ts';
@@ -18,7 +18,7 @@ const headFields: readonly Field[] = [
 ];
 const success = encodeHeaders([['grpc-status', '0']]);
 
-/** The first block of an answer ends with the date, as in Node's HTTP/2. Programs see it as metadata. */
+/** As in Node's HTTP/2, the first header block ends with the date. Clients see it as metadata. */
 export class AnswerHeaders {
   readonly #clock: Clock;
   #second = Number.NaN;
@@ -35,7 +35,7 @@ export class AnswerHeaders {
     return this.#plain;
   }
 
-  /** @param isAlone No headers were sent before. */
+  /** @param isAlone True for a Trailers-Only response. */
   trailers({ code, details, metadata }: WireStatus, isAlone: boolean): Buffer {
     if (code === 0 && metadata === undefined && !isAlone) return success;
     const fields = [
@@ -57,7 +57,7 @@ function fieldsOf(metadata: Metadata): Field[] {
   );
 }
 
-/** As grpc-js does it, but half of a pair of surrogates is no error. */
+/** Encodes like grpc-js, but tolerates lone surrogates. */
 function percentEncoded(text: string): string {
   return encodeURI(Buffer.from(text).toString());
 }

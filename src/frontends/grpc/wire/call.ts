@@ -6,7 +6,7 @@ import { errorCodes } from './frames.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Stream, StreamListener } from './stream.ts';
 
-/** As handlers of grpc-js report it. */
+/** An error as grpc-js handlers report it. */
 type Failure = Partial<WireStatus> & { readonly message?: string };
 type Respond = (failure: Failure | null, answer?: unknown, trailers?: Metadata) => void;
 
@@ -15,19 +15,19 @@ export interface WireMethod {
   readonly handle: (call: WireCall, respond: Respond) => void;
 }
 
-/** What all calls of one connection share. */
+/** State shared by all calls on a connection. */
 export interface CallOrigin {
   readonly limits: GrpcLimits;
   readonly answers: AnswerHeaders;
   /** address:port */
   readonly peer: string;
-  /** As `connectionIdOf` gives it. */
+  /** The result of `connectionIdOf`. */
   readonly connectionId: string;
 }
 
-/** `write` returns false from so many unsent bytes on. */
+/** High-water mark at which `write` returns false. */
 const unsentBytesMax = 64 * 1024;
-/** What a small message costs while it waits. */
+/** Minimum accounted size of a queued message. */
 const messageBytesMin = 256;
 const ok: WireStatus = { code: status.OK };
 
@@ -36,7 +36,7 @@ const ok: WireStatus = { code: status.OK };
  * `drain`, and `cancelled`, which comes at the end of every call. A handler emits `error` to end it with a status.
  */
 export class WireCall extends EventEmitter implements StreamListener {
-  /** If the method has one. */
+  /** Set for methods that take a single request. */
   request: unknown;
   cancelled = false;
   writableNeedDrain = false;
@@ -139,12 +139,12 @@ export class WireCall extends EventEmitter implements StreamListener {
 
   closed(): void {
     this.cancelled = this.#hasStatus = true;
-    // Not within the call that has ended it.
+    // Deferred, to avoid re-entering the code that ended the call.
     if (this.listenerCount('cancelled') > 0) queueMicrotask(() => this.emit('cancelled'));
   }
 
   expired(): void {
-    // The status would wait behind what the client does not take.
+    // The status would be stuck behind data that the client is not reading.
     if (this.#stream.isBlocked) this.#stream.reset(errorCodes.cancel);
     else this.#finish({ code: status.DEADLINE_EXCEEDED, details: 'Deadline exceeded' });
   }
@@ -160,7 +160,7 @@ export class WireCall extends EventEmitter implements StreamListener {
     else this.#finish({ code: status.UNIMPLEMENTED, details: 'the method takes one request, and got none' });
   }
 
-  /** Undefined: there is none yet, or the call has ended because of it. */
+  /** The next message, or undefined if none has arrived or an invalid one ended the call. */
   #next(): unknown {
     const { receiveBytesMax } = this.#origin.limits;
     const length = this.#stream.nextLength ?? 0;

@@ -2,12 +2,12 @@ import type { Clock } from '../../../base/clock.ts';
 import type { GrpcLimits } from '../limits.ts';
 import { ConnectionError, errorCodes } from './frames.ts';
 
-/** Clients measure the line by a ping and open two windows for each frame with data, and may reset what has ended. */
+/** For each DATA frame, a client may send a bandwidth ping, two window updates and a reset. */
 const earnedPerAnswer = 4;
 
 /**
- * Limits the frames that bring no call forward: pings, settings, priorities, updates of windows, empty and unknown
- * frames, resets, and frames that make this side reset a stream. Each costs the server more than the client.
+ * Rate-limits frames that advance no call: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, RST_STREAM, empty and unknown
+ * frames, and frames that make the server reset a stream. Each costs the server more than the client.
  */
 export class FloodGuard {
   readonly #clock: Clock;
@@ -22,7 +22,7 @@ export class FloodGuard {
     this.#refilledMs = clock.monotonicMs();
   }
 
-  /** This side has sent a part of an answer. */
+  /** Call after sending part of a response. */
   earn(): void {
     this.#left = Math.min(this.#limits.idleFramesMax, this.#left + earnedPerAnswer);
   }
@@ -34,7 +34,6 @@ export class FloodGuard {
     const nowMs = this.#clock.monotonicMs();
     this.#left += Math.min(idleFramesMax, ((nowMs - this.#refilledMs) * idleFramesPerSecond) / 1_000);
     this.#refilledMs = nowMs;
-    if (this.#left < 0)
-      throw new ConnectionError(errorCodes.enhanceYourCalm, 'too many frames that belong to no answer');
+    if (this.#left < 0) throw new ConnectionError(errorCodes.enhanceYourCalm, 'too many frames that advance no call');
   }
 }

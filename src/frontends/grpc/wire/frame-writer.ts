@@ -3,7 +3,7 @@ import { noTable } from './hpack.ts';
 import { returnWhenWritten, takeBuffer } from './spare-buffers.ts';
 import type { Turn } from './turn.ts';
 
-/** What a connection needs of its socket. */
+/** The subset of a socket that a connection uses. */
 export interface WireSocket {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
@@ -22,28 +22,28 @@ export interface FrameWriterOptions {
   readonly turn: Turn;
   /** Above the high-water mark of the socket, so that it reports when it is empty again. */
   readonly bytesMax: number;
-  /** Called when it has written, and is not full. */
+  /** Called after a flush if there is capacity for more. */
   readonly onRoom: () => void;
 }
 
 const empty = Buffer.alloc(0);
 const bufferBytesMin = 256;
-/** The most that is allocated on a guess. */
+/** Limit for speculative allocation. */
 const guessedBytesMax = 64 * 1024;
 
-/** Gathers the frames of one connection, for one write in each turn. */
+/** Batches a connection's frames into one write per event loop turn. */
 export class FrameWriter {
   readonly #options: FrameWriterOptions;
   #buffer = empty;
   #length = 0;
-  /** Of the last write: the next one is likely as large. */
+  /** Size of the last write, used to predict the next. */
   #lastLength = 0;
-  /** As the socket has said last. It only falls by itself. */
+  /** The socket's last reported backlog, which can only shrink between writes. */
   #socketBytes = 0;
   #onWritten: (() => void)[] = [];
   #isDue = false;
   #isClosed = false;
-  /** The client has changed the size of its table of headers, and wants to hear that this side knows. */
+  /** The client changed its HPACK table size and expects a dynamic table size update. */
   owesTableSize = false;
   /** The payload of all DATA frames so far. */
   dataBytes = 0;
@@ -53,12 +53,12 @@ export class FrameWriter {
     options.socket.on('drain', () => this.flush());
   }
 
-  /** The client does not take what it is sent. Only frames without data may be added. */
+  /** True while the client is not reading fast enough. Only non-DATA frames may then be added. */
   get isFull(): boolean {
     return this.#length + this.#socketBytes >= this.#options.bytesMax;
   }
 
-  /** Adds a frame. The caller puts the payload. */
+  /** Writes a frame header. The caller appends the payload. */
   begin(type: number, flags: number, streamId: number, length: number): void {
     const at = this.#length;
     const end = at + frameHeadBytes + length;
@@ -137,7 +137,7 @@ export class FrameWriter {
     }
     if (this.#isClosed) return;
     const { writableLength } = socket;
-    // With less, the socket might never report that it is empty.
+    // Below the threshold, the socket might never emit `drain`.
     this.#socketBytes = writableLength >= this.#options.bytesMax ? writableLength : 0;
     if (this.isFull) return;
     onRoom();

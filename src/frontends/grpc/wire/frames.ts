@@ -37,13 +37,13 @@ export const settingIds = {
 } as const;
 
 export const frameHeadBytes = 9;
-/** Every peer takes so much, and this server announces no more. */
+/** The default maximum frame size, which every peer accepts and this server never raises. */
 export const payloadBytesMax = 16_384;
-/** Of each window, until a setting or an update changes it. */
+/** Initial size of each flow control window. */
 export const windowBytesFirst = 65_535;
 export const windowBytesMax = 2 ** 31 - 1;
 
-/** The client has broken the protocol or a limit: the connection ends. The client gets the message. */
+/** The client violated the protocol or a limit. The connection is closed, with the message in GOAWAY. */
 export class ConnectionError extends Error {
   readonly code: number;
 
@@ -59,7 +59,7 @@ export type OnFrame = (type: number, flags: number, streamId: number, payload: B
 /** Cuts bytes into frames. It keeps at most one incomplete frame. */
 export class FrameReader {
   readonly #onFrame: OnFrame;
-  /** Has the size of the head, and once that is known, of the whole frame. */
+  /** Sized for the frame header at first, then for the whole frame. */
   #partial: Buffer | undefined;
   #filled = 0;
 

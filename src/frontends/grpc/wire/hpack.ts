@@ -1,15 +1,15 @@
-// The compression of headers, RFC 7541.
+// HPACK header compression, RFC 7541.
 import { ConnectionError, errorCodes } from './frames.ts';
 import { decodeHuffman } from './huffman.ts';
 
 export interface HeaderField {
   readonly name: string;
   readonly value: string;
-  /** HTTP/2 allows its characters. */
+  /** Whether it contains only characters that HTTP/2 allows. */
   readonly isValid: boolean;
 }
 
-/** What HTTP/2 counts for a field besides name and value. */
+/** Per-field overhead in HPACK's size accounting. */
 const fieldOverheadBytes = 32;
 /** This server announces no other size. */
 export const tableBytesMax = 4_096;
@@ -58,7 +58,7 @@ export class HeaderDecoder {
   #at = 0;
 
   /**
-   * @returns Undefined if the list is larger than `listBytesMax`. The table has taken the block all the same.
+   * @returns Undefined if the list is larger than `listBytesMax`. The dynamic table is still updated.
    * @throws ConnectionError
    */
   decode(block: Buffer, listBytesMax: number): readonly HeaderField[] | undefined {
@@ -83,7 +83,7 @@ export class HeaderDecoder {
     const index = this.#integer(block, prefixBits);
     if (index === 0) return fieldOf(this.#text(block), this.#text(block));
     const named = this.#entry(index);
-    // Its name is not checked again: a few bytes could name a long one thousands of times.
+    // The name is not revalidated: a few bytes could reference a long name thousands of times.
     const value = this.#text(block);
     return { name: named.name, value, isValid: named.isValid && isValidValue(value) };
   }
@@ -92,7 +92,7 @@ export class HeaderDecoder {
     const table = this.#table;
     const field =
       index <= staticTable.length ? staticTable[index - 1] : table[table.length - index + staticTable.length];
-    if (field === undefined) throw wrong(`names the field ${index}, which no table has`);
+    if (field === undefined) throw wrong(`has the invalid table index ${index}`);
     return field;
   }
 
@@ -103,7 +103,7 @@ export class HeaderDecoder {
   }
 
   #resize(bytes: number, isFirst: boolean): void {
-    if (!isFirst || bytes > tableBytesMax) throw wrong('gives the table a wrong size, or does so too late');
+    if (!isFirst || bytes > tableBytesMax) throw wrong('has an invalid or misplaced table size update');
     this.#tableBytesMax = bytes;
     this.#evict();
   }
@@ -117,7 +117,7 @@ export class HeaderDecoder {
     const length = this.#integer(block, 7);
     const start = this.#at;
     this.#at += length;
-    if (this.#at > block.length) throw wrong('ends within a text');
+    if (this.#at > block.length) throw wrong('ends within a string');
     return isHuffman ? decodeHuffman(block, start, this.#at) : block.toString('latin1', start, this.#at);
   }
 
@@ -155,7 +155,7 @@ export function encodeHeaders(fields: readonly (readonly [name: string, value: s
   return Buffer.from(parts.join(''), 'latin1');
 }
 
-/** Says that the sender's dynamic table is empty and stays so. */
+/** A dynamic table size update to 0. */
 export const noTable: Buffer = Buffer.of(0x20);
 
 function sizedText(text: string): string {

@@ -1,8 +1,8 @@
 import { ConnectionError, errorCodes } from './frames.ts';
 
 /**
- * The length of the code of each byte, from RFC 7541 appendix B. The code is canonical: its words count up in the order
- * of their lengths and bytes, so the lengths say everything.
+ * Code length for each byte, from RFC 7541 appendix B. The code is canonical (code words increase by length, then by
+ * byte), so the lengths determine it.
  */
 const lengths = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
@@ -18,9 +18,9 @@ const lengths = [
 const lengthMin = 5;
 const lengthMax = 30;
 
-/** Bytes in the order of their words. */
+/** Bytes in code word order. */
 const symbols = Uint8Array.from([...lengths.keys()].sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0) || a - b));
-/** By length: the word behind the last one, and what makes a place in `symbols` of a word. */
+/** For each length: one past the last code word, and the offset from a code word to its index in `symbols`. */
 const ends = new Int32Array(lengthMax + 1);
 const offsets = new Int32Array(lengthMax + 1);
 for (let [length, word, place] = [1, 0, 0]; length <= lengthMax; length++) {
@@ -48,13 +48,13 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
         scratch[count++] = symbols[word + (offsets[length] as number)] as number;
         word = length = 0;
       } else if (length === lengthMax) {
-        throw new ConnectionError(errorCodes.compression, 'a text has the mark of its end inside');
+        throw new ConnectionError(errorCodes.compression, 'a Huffman string contains the EOS symbol');
       }
     }
   }
-  // What is left fills the last byte with ones.
+  // The remaining bits must be padding: all ones, and less than a byte.
   if (length > 7 || word !== (1 << length) - 1) {
-    throw new ConnectionError(errorCodes.compression, 'a text ends with wrong bits');
+    throw new ConnectionError(errorCodes.compression, 'a Huffman string has invalid padding');
   }
   return scratch.toString('latin1', 0, count);
 }

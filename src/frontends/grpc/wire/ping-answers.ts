@@ -6,9 +6,9 @@ import { frameFlags, frameTypes } from './frames.ts';
 /**
  * Acknowledges the pings of one client.
  *
- * Most gRPC clients measure bandwidth: they ping when data arrives, unless their last ping is still open. With small
- * answers, that doubles the packets, and the measurement changes no window. Such a ping therefore waits, if it follows
- * the last one closely. Pings that only test the connection are further apart, or have no data between them.
+ * Most gRPC clients estimate bandwidth by pinging whenever data arrives and no ping is outstanding. With small
+ * responses, that doubles the packets without changing any window. The ACK is therefore delayed if such a ping closely
+ * follows the last one. Keepalive pings are further apart, or have no data between them.
  */
 export class PingAnswers {
   readonly #output: FrameWriter;
@@ -16,7 +16,7 @@ export class PingAnswers {
   readonly #limits: GrpcLimits;
   #held: { readonly payload: Buffer; readonly timer: Timer } | undefined;
   #answeredMs = -Infinity;
-  /** `dataBytes` of the output at that time. */
+  /** The output's `dataBytes` at the last ACK. */
   #answeredBytes = 0;
 
   constructor(output: FrameWriter, clock: Clock, limits: GrpcLimits) {
@@ -32,11 +32,11 @@ export class PingAnswers {
     const followsClosely = this.#clock.monotonicMs() - this.#answeredMs < pingHoldMs;
     if (bytes === 0 || bytes >= pingHoldBytesMax || !followsClosely) return this.#answer(payload);
     const timer = this.#clock.setTimer(pingHoldMs, () => this.#release(), { unref: true });
-    // A copy: eight bytes would keep a whole read alive.
+    // Copy, since an eight-byte slice would retain the whole read buffer.
     this.#held = { payload: Buffer.from(payload), timer };
   }
 
-  /** Data was sent. Once there is much of it, the client needs its measurement. */
+  /** Call after sending data. Releases a held ACK once there is enough data for the estimate to matter. */
   sent(): void {
     if (this.#held === undefined) return;
     if (this.#output.dataBytes - this.#answeredBytes >= this.#limits.pingHoldBytesMax) this.#release();

@@ -5,7 +5,7 @@ export class RequestHead {
   readonly #fields: readonly HeaderField[];
   path = '';
   contentType = '';
-  /** Undefined, as the next ones: the client has not sent it. */
+  /** This and the following fields are undefined if the header is absent. */
   contentLength: number | undefined;
   timeout: string | undefined;
   encoding: string | undefined;
@@ -34,7 +34,7 @@ export class RequestHead {
     return (seen & neededBits) === neededBits ? head : undefined;
   }
 
-  /** As `get` of the Metadata of grpc-js. */
+  /** Like `Metadata.get` in grpc-js. */
   get(key: string): (string | Buffer)[] {
     if (key === 'authorization') return this.authorization === undefined ? [] : [this.authorization];
     const values = this.#fields.flatMap(({ name, value }) => (name === key ? value : []));
@@ -42,7 +42,7 @@ export class RequestHead {
     return values.flatMap((value) => value.split(',')).map((value) => Buffer.from(value.trim(), 'base64'));
   }
 
-  /** False: HTTP/2 does not allow it. */
+  /** Returns false if HTTP/2 forbids the header. */
   #take(name: string, value: string): boolean {
     switch (name) {
       case 'content-type':

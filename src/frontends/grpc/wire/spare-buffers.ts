@@ -1,4 +1,4 @@
-/** Smaller ones are slices of Node's own pool. */
+/** Smaller buffers are slices of Node's own pool. */
 const bytesMin = 4 * 1024;
 const bytesMax = 128 * 1024;
 const countMax = 32;
@@ -6,12 +6,12 @@ const countMax = 32;
 const spares: Buffer<ArrayBuffer>[] = [];
 
 /**
- * Memory for a write, used again where possible. V8 counts buffers towards its old generation, so a new one for each
+ * A write buffer, reused where possible. V8 counts buffers towards its old generation, so a new one for each
  * write to many watchers can cause several full collections a second. The result may be longer, and is not cleared.
  */
 export function takeBuffer(bytes: number): Buffer<ArrayBuffer> {
   const spare = isWorthKeeping(bytes) ? spares.pop() : undefined;
-  // Others are dropped. With a much longer one, a client that does not read would hold more memory than is counted.
+  // Drop other spares: an oversized one would let a stalled client hold more memory than is counted.
   const fits = spare !== undefined && spare.length >= bytes && spare.length <= 2 * bytes;
   return fits ? spare : Buffer.allocUnsafe(bytes);
 }

@@ -10,10 +10,10 @@ export interface StreamListener {
   expired(): void;
 }
 
-/** What the streams of one connection share. */
+/** State shared by the streams of a connection. */
 export interface StreamHost {
   readonly output: FrameWriter;
-  /** Bytes of data that the client lets the whole connection send. */
+  /** The connection-level flow control window. */
   sendWindow: number;
   /** Bytes that wait in all streams. */
   unsentBytes: number;
@@ -21,7 +21,7 @@ export interface StreamHost {
   readonly blocked: Set<Stream>;
   /** A frame with data or headers was added. */
   answered(): void;
-  /** Asks for room for a request beyond the window. False: the stream's listener is called when there may be some. */
+  /** Reserves memory for a request larger than the window. After false, the listener is woken to retry. */
   reserve(stream: Stream, bytes: number): boolean;
   release(bytes: number): void;
   expireAt(monotonicMs: number): void;
@@ -37,11 +37,11 @@ interface Unsent {
   readonly onSent: (() => void) | undefined;
 }
 
-/** A message of gRPC begins with a flag for compression and its length. */
+/** A gRPC message starts with a compression flag and its length. */
 export const messageHeadBytes = 5;
 const empty = Buffer.alloc(0);
 
-/** One stream of HTTP/2 with the messages of gRPC in it, and its two windows. */
+/** An HTTP/2 stream that carries gRPC messages, with its send and receive windows. */
 export class Stream {
   readonly id: number;
   /** By the monotonic clock. */
@@ -52,14 +52,14 @@ export class Stream {
   /** The client has sent everything. */
   hasEnded = false;
   isClosed = false;
-  /** Bytes of the body that the client has announced and not sent yet; undefined: it has announced none. */
+  /** Bytes of the Content-Length still to come; undefined without that header. */
   bytesOwed: number | undefined;
   #receiveWindow = windowBytesFirst;
   /** Unread bytes are those from `#start` to `#end`. Bytes before them are never written again. */
   #input = empty;
   #start = 0;
   #end = 0;
-  /** For the first unread message. */
+  /** Bytes reserved for the first unread message. */
   #reserved = 0;
   #unsent: Unsent[] | undefined;
   /** Follows the unsent bytes. Empty: the stream ends without trailers. */
@@ -87,17 +87,17 @@ export class Stream {
     return this.#unsent !== undefined;
   }
 
-  /** Of the first unread message; undefined: its head has not arrived. */
+  /** Length of the first unread message; undefined until its prefix has arrived. */
   get nextLength(): number | undefined {
     return this.#end - this.#start < messageHeadBytes ? undefined : this.#input.readUInt32BE(this.#start + 1);
   }
 
-  /** @param frameBytes With the padding. @returns False: the client has ignored the window. */
+  /** @param frameBytes Includes padding. @returns False if the client violated flow control. */
   receive(bytes: Buffer, frameBytes: number): boolean {
     if ((this.#receiveWindow -= frameBytes) < 0) return false;
     const unread = this.#end - this.#start;
     if (this.#end + bytes.length > this.#input.length) {
-      // A copy: a few bytes would keep a whole read alive. It grows with what arrives, not with what is announced.
+      // Copy, since a slice would retain the whole read buffer. Grow by the bytes received, not those announced.
       const larger = Buffer.allocUnsafe(unread + Math.max(unread, bytes.length));
       if (unread > 0) this.#input.copy(larger, 0, this.#start, this.#end);
       this.#input = larger;
@@ -109,7 +109,7 @@ export class Stream {
     return true;
   }
 
-  /** The next message. If it is not complete, the client may send the rest. Check `nextLength` first. */
+  /** Returns the next message, or opens the window for the rest of it. Check `nextLength` first. */
   take(): Buffer | undefined {
     const size = messageHeadBytes + (this.nextLength ?? 0);
     const end = this.#start + size;
@@ -124,7 +124,7 @@ export class Stream {
     return message;
   }
 
-  /** Drops what has arrived, and lets the client go on. */
+  /** Discards the received data and reopens the window. */
   skip(): void {
     this.#dropInput();
     this.#invite(0);
@@ -147,7 +147,7 @@ export class Stream {
     if (this.#unsent !== undefined || size > this.#room()) {
       const head = Buffer.alloc(messageHeadBytes);
       head.writeUInt32BE(message.length, 1);
-      // A copy: the caller may use its bytes again.
+      // Copy, since the caller may reuse its buffer.
       return this.sendBytes(Buffer.concat([head, message]), onSent);
     }
     this.#beginData(size);
@@ -164,7 +164,7 @@ export class Stream {
     while (this.sendFrame());
   }
 
-  /** Sends a part of the unsent bytes. False: there are none, or there is no room. */
+  /** Sends one frame of queued data. Returns false if there is none, or the stream is blocked. */
   sendFrame(): boolean {
     const host = this.#host;
     const first = this.#unsent?.[0];
@@ -205,7 +205,7 @@ export class Stream {
     this.close();
   }
 
-  /** Sends nothing. */
+  /** Closes the stream without sending a frame. */
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -230,7 +230,7 @@ export class Stream {
     host.answered();
   }
 
-  /** Lets the client send a message of this size, or as much as a window has. */
+  /** Opens the receive window for a message of this size, and at least to its initial size. */
   #invite(size: number): void {
     if (this.hasEnded || this.isClosed) return;
     if (size > windowBytesFirst && this.#reserved === 0 && this.#host.reserve(this, size)) this.#reserved = size;

@@ -23,13 +23,13 @@ export class Streams implements StreamHost {
   unsentBytes = 0;
   readonly #options: StreamsOptions;
   readonly #open = new Map<number, Stream>();
-  /** They wait for room for a large request. */
+  /** Streams that are waiting for memory for a large request. */
   readonly #cramped = new Set<Stream>();
-  /** The ids of the last streams that were cut off, the oldest first. */
+  /** Ids of the streams that this side reset recently, oldest first. */
   readonly #cutOff: number[] = [];
   #reservedBytes = 0;
   #readable: Stream[] = [];
-  /** Of a new stream, as the client has set it. */
+  /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
   #firstWindow = windowBytesFirst;
   /** One timer for all: most calls end long before their deadlines. */
   #expiry: { readonly atMs: number; readonly timer: Timer } | undefined;
@@ -58,7 +58,7 @@ export class Streams implements StreamHost {
     if (this.#cutOff.push(id) > this.#options.limits.streamsPerConnectionMax) this.#cutOff.shift();
   }
 
-  /** Its frames may have been on their way, and are to be dropped: RFC 9113 section 5.1. */
+  /** Frames still in flight for a reset stream must be dropped: RFC 9113 section 5.1. */
   wasCutOff(id: number): boolean {
     return this.#cutOff.includes(id);
   }
@@ -75,7 +75,7 @@ export class Streams implements StreamHost {
     this.#expiry?.timer.cancel();
   }
 
-  /** Its listener is called by the next `deliver`. */
+  /** Queues the stream's listener for the next `deliver`. */
   received(stream: Stream): void {
     if (this.#readable.at(-1) !== stream) this.#readable.push(stream);
   }
@@ -92,7 +92,7 @@ export class Streams implements StreamHost {
     for (const stream of readable) if (!stream.isClosed) stream.listener?.readable();
   }
 
-  /** Sends what waits, a frame of each stream in turn, so that a large answer holds up no small one. */
+  /** Sends queued data round-robin, one frame per stream, so that large responses do not delay small ones. */
   pump(): void {
     if (this.blocked.size === 0) return;
     // The loop comes back to each stream that is put at the end.

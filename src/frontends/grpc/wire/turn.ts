@@ -9,8 +9,8 @@ interface Output {
 }
 
 /**
- * Works for all connections at the end of a turn of the event loop: first it runs the handlers, then it writes. One
- * step for many calls in a row takes less time than all steps for one call after the other.
+ * Batches the work of all connections at the end of an event loop turn: first all handlers, then all writes. This is
+ * faster than running each call through all steps.
  */
 export class Turn {
   readonly #clock: Clock;

@@ -32,7 +32,7 @@ export interface WireConnectionOptions {
   readonly onClosed: () => void;
 }
 
-/** A header block that goes on in the next frame. */
+/** A header block that awaits a CONTINUATION frame. */
 interface OpenBlock {
   readonly streamId: number;
   readonly flags: number;
@@ -41,13 +41,13 @@ interface OpenBlock {
 }
 
 const prefaceBytes = 24;
-/** Of the whole connection. The windows of the streams limit what is kept. */
+/** The connection-level window. The stream windows limit how much is buffered. */
 const receiveWindowBytes = 4 * 1024 * 1024;
 const settingBytes = 6;
 const pingBytes = 8;
 const priorityBytes = 5;
 
-/** The server's side of one connection of HTTP/2. */
+/** The server side of an HTTP/2 connection. */
 export class WireConnection {
   readonly #options: WireConnectionOptions;
   readonly #output: FrameWriter;
@@ -58,7 +58,7 @@ export class WireConnection {
   readonly #decoder = new HeaderDecoder();
   #prefaceLeft = prefaceBytes;
   #block: OpenBlock | undefined;
-  /** The highest that the client has opened. */
+  /** The highest stream id that the client has opened. */
   #lastStreamId = 0;
   /** The last stream that GOAWAY has promised to serve; undefined: none was sent. */
   #servesTo: number | undefined;
@@ -67,7 +67,7 @@ export class WireConnection {
   #knowsSettings = false;
   #isPaused = false;
   #isEnded = false;
-  /** For the next ping, for its answer, or for the end of the socket. */
+  /** Timer for the next ping, the ping timeout, or the close timeout. */
   #timer: Timer | undefined;
   #awaitsPong = false;
   /** When a ping last found a stream open, or a new one. */
@@ -101,7 +101,7 @@ export class WireConnection {
     this.#after(limits.keepaliveTimeMs, () => this.#ping());
   }
 
-  /** Takes no more streams, and closes when the last one has ended. */
+  /** Accepts no more streams, and closes when the last one has ended. */
   drain(): void {
     if (this.#servesTo !== undefined || this.#isEnded) return;
     this.#goAway(errorCodes.none, '');
@@ -122,7 +122,7 @@ export class WireConnection {
     this.#streams.pump();
     this.#options.turn.deliver(this.#streams);
     if (!this.#output.isFull || this.#isEnded) return;
-    // Each frame may ask for an answer, and the client takes none.
+    // Stop reading: each frame may require a response, and the client is not reading them.
     this.#isPaused = true;
     this.#options.socket.pause();
   }
@@ -150,7 +150,7 @@ export class WireConnection {
       case frameTypes.settings:
         return this.#settings(flags, ofConnection(id, payload));
       case frameTypes.priority:
-        if (id === 0 || dependsOn(sized(payload, priorityBytes), id)) throw breach('a priority names a wrong stream');
+        if (id === 0 || dependsOn(sized(payload, priorityBytes), id)) throw breach('invalid stream in PRIORITY');
         return;
       case frameTypes.goAway:
         // The client closes the connection when its calls have ended.
@@ -160,14 +160,14 @@ export class WireConnection {
       case frameTypes.pushPromise:
         throw breach('clients cannot push');
       default:
-      // HTTP/2 may be extended.
+      // Unknown frame types are extensions and are ignored.
     }
   }
 
-  /** Undefined: it has closed. */
+  /** Returns undefined if the stream is closed. */
   #named(id: number): Stream | undefined {
     if (id % 2 === 0 || id > this.#lastStreamId)
-      throw breach(`a frame names the stream ${id}, which nobody has opened`);
+      throw breach(`received a frame for stream ${id}, which was never opened`);
     return this.#streams.get(id);
   }
 
@@ -175,7 +175,7 @@ export class WireConnection {
     sized(payload, 4);
     const stream = this.#named(id);
     const openMs = stream === undefined ? 0 : this.#options.clock.monotonicMs() - stream.openedMs;
-    // While there is no leader, a client may give up on all its calls. The limit of streams keeps that slow.
+    // Without a leader, a client may cancel all its calls. The stream limit keeps that rate low.
     if (openMs < this.#options.limits.earlyResetMs) this.#guard.spend();
     stream?.close();
   }
@@ -197,7 +197,7 @@ export class WireConnection {
       this.#receivedBytes = 0;
     }
     if (stream === undefined) {
-      // It may have been on its way when this side ended the stream, in any number of frames.
+      // Any number of frames may have been in flight when this side ended the stream.
       if (bytes.length === 0) this.#guard.spend();
       if (!this.#streams.wasCutOff(id)) this.#output.word(frameTypes.reset, id, errorCodes.streamClosed);
       return;
@@ -230,7 +230,7 @@ export class WireConnection {
 
   #continuation(type: number, flags: number, id: number, payload: Buffer): void {
     const block = this.#block;
-    if (type !== frameTypes.continuation || block?.streamId !== id) throw breach('a header block is torn apart');
+    if (type !== frameTypes.continuation || block?.streamId !== id) throw breach('a header block is interrupted');
     if (block.parts.push(Buffer.from(payload)) > this.#options.limits.headerFramesMax) {
       throw new ConnectionError(errorCodes.enhanceYourCalm, 'a header block has too many frames');
     }
@@ -241,7 +241,7 @@ export class WireConnection {
 
   #request(id: number, flags: number, block: Buffer, isMalformed: boolean): void {
     const { limits, onStream } = this.#options;
-    // First of all: later blocks build on what this one adds to the table.
+    // Always decode first: later blocks depend on this one's table updates.
     const fields = this.#decoder.decode(block, limits.headerListBytesMax);
     const isLast = (flags & frameFlags.endStream) !== 0;
     if (id <= this.#lastStreamId) {
@@ -259,7 +259,7 @@ export class WireConnection {
     if (!stream.isClosed) onStream(stream, head);
   }
 
-  /** Why a new stream is not taken. */
+  /** The error code with which to reject a new stream, if any. */
   #refusal(): number | undefined {
     const { sessionMemoryMb, streamsPerConnectionMax } = this.#options.limits;
     if (this.#servesTo !== undefined) return errorCodes.refusedStream;
@@ -297,8 +297,8 @@ export class WireConnection {
       this.#knowsSettings = true;
       return;
     }
-    if (payload.length % settingBytes !== 0) throw new ConnectionError(errorCodes.frameSize, 'a setting is cut off');
-    // Each may change the window of each stream.
+    if (payload.length % settingBytes !== 0) throw new ConnectionError(errorCodes.frameSize, 'truncated SETTINGS');
+    // Each setting may change the window of every stream.
     this.#guard.spend(payload.length / settingBytes);
     for (let at = 0; at < payload.length; at += settingBytes) {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
@@ -319,7 +319,7 @@ export class WireConnection {
     this.#after(this.#options.limits.keepaliveTimeMs, () => this.#ping());
   }
 
-  /** Also closes a connection that has had no call for long. */
+  /** Sends a keepalive ping, or closes the connection after the idle timeout. */
   #ping(): void {
     const { clock, limits, socket } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -331,7 +331,7 @@ export class WireConnection {
     this.#output.frame(frameTypes.ping, 0, 0, Buffer.alloc(pingBytes));
     this.#awaitsPong = true;
     this.#after(limits.keepaliveTimeoutMs, () => {
-      // After a stall, timers run before the sockets are read, and the answer may be there.
+      // After a stall, timers run before the sockets are read, and the ACK may be there.
       this.#timer = clock.nextTurn(() => socket.destroy());
     });
   }
@@ -343,12 +343,12 @@ export class WireConnection {
     this.#output.putWord(this.#servesTo);
     this.#output.putWord(code);
     this.#output.put(detail);
-    // Stop pinging: a late answer must not cut the open calls. The drain has its own time limit.
+    // Stop pinging: a late ACK must not abort the open calls. The drain has its own time limit.
     this.#awaitsPong = false;
     this.#timer?.cancel();
   }
 
-  /** The client closes its side when it has read the rest. To close at once could make it lose that. */
+  /** Half-closes and waits for the client to close. Closing immediately could discard data it has not read. */
   #end(): void {
     if (this.#isEnded) return;
     const { limits, socket } = this.#options;
@@ -386,7 +386,7 @@ function sized(payload: Buffer, bytes: number): Buffer {
 }
 
 function ofConnection(streamId: number, payload: Buffer): Buffer {
-  if (streamId !== 0) throw breach('a frame of the connection names a stream');
+  if (streamId !== 0) throw breach('a connection-level frame has a stream id');
   return payload;
 }
 

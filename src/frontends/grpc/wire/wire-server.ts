@@ -17,7 +17,7 @@ import { Turn } from './turn.ts';
 
 const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
 const timeoutForm = /^\d{1,8}[HMSmun]$/;
-/** Of a path that an error repeats. */
+/** Maximum length of a path echoed in an error. */
 const shownUnitsMax = 256;
 
 const otherProtocolHeaders = encodeHeaders([
@@ -90,7 +90,7 @@ export class WireServer implements Wire {
     const { authorization, encoding = 'identity', path, timeout } = head;
     const refusal = this.#refusal(path, origin.connectionId, authorization !== undefined);
     if (refusal !== undefined) return this.#refuse(stream, refusal);
-    // A kilobyte could become a megabyte, and requests are small.
+    // Compression would allow decompression bombs, and requests are small anyway.
     if (encoding !== 'identity') {
       return this.#refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not taken' });
     }
@@ -116,7 +116,7 @@ export class WireServer implements Wire {
   }
 }
 
-/** After the request: curl and browsers take an earlier end for an error. */
+/** Responds only after the whole request: curl and browsers treat an earlier end as an error. */
 function answerOtherProtocol(stream: Stream): void {
   const readable = (): void => {
     stream.skip();
