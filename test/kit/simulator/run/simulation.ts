@@ -173,7 +173,8 @@ export class Simulation {
     return {
       resetBounds: resetBoundsOf(plan),
       versionsAtEnd: () => this.#cluster.settings(),
-      bounds: plan.setup.bounds,
+      // A deleted Consul lock is forgotten at once, which raises the first version of every new key.
+      bounds: plan.consulActions > 0 ? { ...plan.setup.bounds, deletedKeysMax: 0 } : plan.setup.bounds,
       pauses: {
         tickMs: plan.setup.times.tickMs,
         of: (id, fromMs, toMs) => this.#cluster.pausesOf(id, fromMs, toMs),
