@@ -1,22 +1,22 @@
 import { parseArgs } from 'node:util';
 
-/** Ends the process with code 1: what its caller got wrong is told in one line, without a stack. */
+/** Prints a one-line usage error without a stack trace, and exits with code 1. */
 export function refuse(text: string): never {
   process.stderr.write(`error: ${text}\n`);
   process.exit(1);
 }
 
-/** What a shell makes of a process that a signal has ended. */
+/** The shell's exit codes for a process killed by a signal. */
 const interruptedCodes: { readonly [Signal in string]?: number } = { SIGINT: 130, SIGTERM: 143 };
 
-/** npm hands on a signal that the terminal has given to all: the second one of a pair comes so soon, ms. */
+/** npm forwards signals that the terminal also delivers directly. Duplicates arrive within this time. */
 const sameSignalMs = 500;
 
 /**
- * The first SIGINT or SIGTERM lets the work come to an end in order, by `stop`. Another one ends the process at once,
- * and with it what it has started (`endsWithUs`). Returns how to take that back.
+ * The first SIGINT or SIGTERM calls `stop` for a graceful shutdown. A second one exits at once and kills the child
+ * processes. Returns a function that removes the handlers.
  *
- * @param clean Takes back what would outlast the process, before it is ended at once. Default: nothing.
+ * @param clean Before a forced exit, removes resources that would outlive the process.
  */
 export function onInterruption(
   stop: (signal: NodeJS.Signals) => void,
@@ -31,14 +31,14 @@ export function onInterruption(
       return;
     }
     firstMs = performance.now();
-    process.stderr.write(`${signal}: comes to an end in order; another one ends it at once\n`);
+    process.stderr.write(`${signal}: shutting down; send it again to exit immediately\n`);
     stop(signal);
   };
   process.on('SIGINT', interrupted).on('SIGTERM', interrupted);
   return () => void process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
 }
 
-/** `parseArgs` of Node, which refuses what it does not know. */
+/** Node's `parseArgs`, with a usage error for unknown options. */
 export const readOptions: typeof parseArgs = (config) => {
   try {
     return parseArgs(config);
@@ -47,14 +47,14 @@ export const readOptions: typeof parseArgs = (config) => {
   }
 };
 
-/** The value of an option that is a whole number, `least` or more; anything else is refused. */
+/** Parses an integer option of at least `least`, or exits with a usage error. */
 export function wholeOption(name: string, text: string, least = 0): number {
   const value = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(value) && value >= least) return value;
   return refuse(`--${name} is ${JSON.stringify(text)}, expected a whole number from ${least} on`);
 }
 
-/** The value of an option that is a number above 0; anything else is refused. */
+/** Parses a positive number option, or exits with a usage error. */
 export function positiveOption(name: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value > 0) return value;

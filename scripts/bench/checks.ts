@@ -1,4 +1,4 @@
-// What health checks cost three members, and how soon they find that all instances fail; `--help` says how to call it.
+// Measures the cost of health checks on three members, and the time to detect that all instances fail. See `--help`.
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -28,7 +28,7 @@ const { values } = readOptions({
 });
 
 const service = 'checked';
-/** Of one registration. */
+/** Maximum instances per registration request. */
 const batchMax = 200;
 const startMsMax = 60_000;
 const failedMsMax = 120_000;
@@ -37,7 +37,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Percent of a core that each member takes from now on, and how much the log grows meanwhile. */
+/** Measures each member's CPU use, in percent of a core, and the growth of the log. */
 async function measure(cluster: ProcessCluster, client: RollcallClient, seconds: number): Promise<string> {
   const usages = (): number[] => cluster.members.map(({ id }) => usageOf(cluster.pidOf(id) ?? 0).cpuMs);
   const commit = async (): Promise<number> => (await client.status()).commitIndex;

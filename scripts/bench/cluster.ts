@@ -1,4 +1,4 @@
-// Rates, memory and starts of three members; ours beside etcd's. `--help` says how to call it.
+// Compares throughput, memory and startup time of three members with etcd's. See `--help`.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';

@@ -1,5 +1,4 @@
-// Measures Consul's interface of three members, and the same of three servers of Consul beside them, in turn. `--help`
-// says how to call it.
+// Benchmarks the Consul API, alternating between three members and three Consul servers. See `--help`.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';

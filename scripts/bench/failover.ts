@@ -1,4 +1,4 @@
-// How long no write is acknowledged when the leader is killed, stands still, or is asked to end; ours beside etcd's.
+// Measures write downtime when the leader is killed, paused or stopped gracefully, in Rollcall and in etcd.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -99,7 +99,7 @@ function tell(name: string, round: GapRound, number: number, of: number): void {
   );
 }
 
-/** What makes figures comparable, in words. */
+/** Describes the settings that must match for results to be comparable. */
 function setupOf(name: string): string {
   const writes = values.sessions && name !== 'etcd' ? 'sessions' : 'single calls';
   const load = `${values.clients} clients x ${values.lanes} lanes, rests of about ${values['pause-ms']} ms, ${writes}`;
@@ -141,7 +141,7 @@ async function main(): Promise<number> {
   }
   const stores = storesToMeasure();
   let results = values.results === undefined ? [] : readResults(values.results);
-  // Before anything is measured, or there is anything to take back.
+  // Validate before there is anything to measure or clean up.
   const names = stores.map((store) => (store === 'etcd' ? 'etcd' : 'Rollcall'));
   const other = resultOfOtherSetup(results, new Map(names.map((name) => [name, setupOf(name)])));
   if (other !== undefined)

@@ -1,4 +1,4 @@
-// Processor time of a call through the gateway beside a plain pipe of node:http; `--help` says how to call it.
+// Compares the gateway's CPU time per request with that of a minimal node:http proxy. See `--help`.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, createServer, request } from 'node:http';
@@ -29,7 +29,7 @@ const { values } = readOptions({
 });
 
 const lanes = 32;
-/** Of /proc/PID/stat. */
+/** The time unit of /proc/PID/stat. */
 const ticksPerSecond = 100;
 
 async function ready(args: readonly string[]): Promise<ChildProcess> {

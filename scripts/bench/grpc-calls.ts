@@ -1,4 +1,4 @@
-// Whether calls over `rollcall:///` go on while servers and members come and go; `--help` says how to call it.
+// Checks that calls over `rollcall:///` keep succeeding while servers and members come and go. See `--help`.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -33,7 +33,7 @@ const { values } = readOptions({
 const serverProcesses = ['a', 'b', 'c', 'd'];
 const callerProcesses = 2;
 const startMsMax = 60_000;
-/** How grpc-js says that the connection ended while the call was under way. */
+/** The grpc-js errors for a connection lost while a call was in flight. */
 const droppedText = /Connection dropped|ECONNRESET/;
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -72,7 +72,7 @@ class Bench {
     for (let i = 0; i < callerProcesses; i++) this.#callers.push(await started('callers.ts', members, `${callers}`));
   }
 
-  /** Lets something happen, and tells what became of the calls. */
+  /** Runs `happen` and reports the outcome of the calls. */
   async phase(name: string, seconds: number, happen: () => Promise<unknown>, mayDrop = false): Promise<void> {
     const sinceMs = Date.now();
     await Promise.all([happen(), pause(seconds * 1_000)]);

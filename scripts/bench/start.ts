@@ -1,4 +1,4 @@
-// How soon a member serves, how long a command takes, and what idle members cost; `--help` says how to call it.
+// Measures member startup time, CLI latency and the cost of idle members. See `--help`.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
@@ -47,7 +47,7 @@ interface Running {
   readonly ms: number;
 }
 
-/** With it each process of Node 20 reads some hundred certificates before its first line. */
+/** This variable makes Node 20 load hundreds of certificates at startup. */
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
 async function serves(http: string): Promise<boolean> {
@@ -85,14 +85,14 @@ function command({ launcher: program }: Build, server: string): number {
   return performance.now() - startMs;
 }
 
-/** Percent of a core that each of these processes takes from now on. */
+/** Measures each process's CPU use, in percent of a core. */
 async function idleCost(pids: readonly number[]): Promise<string> {
   const before = pids.map((pid) => usageOf(pid).cpuMs);
   await pause(idleSeconds * 1_000);
   return pids.map((pid, i) => ((usageOf(pid).cpuMs - (before[i] ?? 0)) / idleSeconds / 10).toFixed(1)).join(', ');
 }
 
-/** One member alone and three together, of all builds at the same time. */
+/** Measures a single member and a three-member cluster, for all builds at once. */
 async function measureIdle(builds: readonly Build[], afterSeconds: number): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-idle-'));
   const clusters: ProcessCluster[] = [];

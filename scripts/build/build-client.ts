@@ -1,12 +1,12 @@
-// Makes the client library of dist/client: one CommonJS file, which programs of both kinds can load, so that a process
-// has one ClientError. It has a protobufjs of its own, whose settings do not reach the program's.
+// Builds dist/client as one CommonJS file for both ESM and CommonJS programs, so that a process has one ClientError
+// class. It bundles a private protobufjs, whose settings do not affect the application's.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build, type Metafile } from 'esbuild';
 import { publicModules } from './public-modules.ts';
 
-/** What programs import by the name of the package. Each has types in the folder of the library. */
+/** The package's entry points. Each has type declarations in the library's folder. */
 const entries = ['src/client/index.ts', 'src/client/grpc.ts', 'src/testkit/index.ts'];
 
 export async function buildClient(
@@ -62,7 +62,7 @@ async function exportsOf(
   );
 }
 
-/** The types of the entries and of what they name, for compilers that read `index.cjs` as CommonJS. */
+/** Emits declarations for the entry points and their imports, for compilers that read `index.cjs` as CommonJS. */
 function declarations(root: string, target: string): readonly string[] {
   const args = ['--declaration', '--emitDeclarationOnly', '--noEmit', 'false', '--rootDir', 'src', '--outDir', target];
   const tsc = join(root, 'node_modules/typescript/bin/tsc');

@@ -1,5 +1,4 @@
-// Makes dist/ from src/: each program in one file of its own, with V8's code of it beside, the libraries with
-// their types, and the web UI. What an earlier build left there goes.
+// Builds dist/ from scratch: a bundle and a V8 code cache per program, the libraries with types, and the web UI.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,11 +14,11 @@ import { noticeOf, packagesOf } from './licences.ts';
 const root = join(import.meta.dirname, '../..');
 const target = join(root, 'dist');
 
-/** A member is recorded for so long, and ended at the latest after the other, ms. */
+/** How long a member runs to fill the code cache, and the timeout for that run. */
 const recordedMs = 2_000;
 const recordMsMax = 60_000;
 
-/** Files of dist/ that hold a program with all its packages, and where each begins. */
+/** The bundles in dist/ and their entry points. */
 const programs = {
   'cli/main': 'src/cli/main.ts',
   'cli/member': 'src/cli/main.ts',
@@ -42,7 +41,7 @@ const withoutMember: Plugin = {
 
 interface BundleOptions {
   readonly plugins?: Plugin[];
-  /** Packages that stay outside. */
+  /** Packages that are not bundled. */
   readonly installed?: readonly string[];
   /** 'spaces' keeps the names, which stack traces show. */
   readonly minify?: 'all' | 'spaces';
@@ -50,7 +49,7 @@ interface BundleOptions {
   readonly isProgram?: boolean;
 }
 
-/** One CommonJS file for each program: of some 800 modules the finding alone takes longer than what a start does. */
+/** Bundles each program into one CommonJS file: resolving some 800 modules would take longer than startup itself. */
 async function bundle(): Promise<readonly Metafile[]> {
   const bundleOf = async (
     names: readonly (keyof typeof programs)[],
@@ -70,7 +69,7 @@ async function bundle(): Promise<readonly Metafile[]> {
       target: 'node20.19',
       // Written as `require`, which loads modules of both kinds: a program run by runProgram has no other loader.
       supported: { 'dynamic-import': false },
-      // Loads a library, which it finds only beside its own modules.
+      // classic-level looks for its native library next to its own modules.
       external: ['classic-level', ...installed],
       plugins,
       define: {
@@ -97,7 +96,7 @@ async function bundle(): Promise<readonly Metafile[]> {
     target: 'node14',
   });
   return [
-    // A command ends after a moment, of which reading a large file would be a part. Only `client.fetch` needs undici.
+    // Commands are short-lived, so bundle size affects their latency. Only `client.fetch` needs undici.
     await bundleOf(['cli/main'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: 'all' }),
     // V8 keeps the source of a program in memory.
     await bundleOf(['cli/member', 'server/consensus-worker', 'server/reader-worker'], {
@@ -105,14 +104,14 @@ async function bundle(): Promise<readonly Metafile[]> {
       minify: 'spaces',
     }),
     await bundleOf(['base/system-program'], { isProgram: false }),
-    // A program that tests has loaded grpc-js already, with the client library.
+    // A test process has already loaded grpc-js through the client library.
     await bundleOf(['testkit/library'], { installed: ['@grpc/grpc-js', 'level'], isProgram: false }),
   ];
 }
 
 /**
- * Runs a member and a command, and keeps what V8 has compiled of them beside the programs: a start takes half as long.
- * It is of use to this version of Node alone; without it, as where a machine has no loopback, all works the same.
+ * Runs a member and a command and saves their V8 code caches, which halve startup time. The caches fit only this Node
+ * version. They are optional, so a machine without loopback can still build.
  */
 async function keepCompiled(): Promise<void> {
   const record = (program: string, args: readonly string[]): ChildProcess =>
@@ -149,7 +148,7 @@ const bundles = await bundle();
 const library = await buildClient(root, join(target, 'client'));
 const page = await buildPage(root, join(target, 'ui'));
 const testkit = join(target, 'testkit/index.cjs');
-// Modules that import it read its source for names, which takes longer than all else in a large file.
+// Node scans an imported CommonJS file for export names, which is slow for a large file.
 writeFileSync(testkit, "'use strict';\nexports.startRegistry = require('./library.cjs').startRegistry;\n");
 const notice = join(target, 'third-party-licences.txt');
 writeFileSync(

@@ -1,7 +1,7 @@
-// Plugins of esbuild that keep what few commands need out of the start of each.
+// esbuild plugins that load rarely used modules lazily, to speed up startup.
 import type { Plugin } from 'esbuild';
 
-/** Modules of Node.js that a program loads when it uses something of them. */
+/** Node.js built-ins that are loaded on first use. */
 const lateBuiltins = ['child_process', 'dns', 'https', 'perf_hooks', 'readline', 'worker_threads', 'zlib'];
 const nodePrefix = /^node:/;
 
@@ -32,7 +32,7 @@ export const lateModules: Plugin = {
     build.onResolve({ filter: builtins }, ({ path, namespace: from }) =>
       from === namespace ? { path, external: true } : { path: `node:${path.replace(nodePrefix, '')}`, namespace },
     );
-    // grpc-js loads it for two services that no member has, and needs a tenth of a start for it.
+    // grpc-js loads this for two services that members do not use, which costs a tenth of the startup time.
     build.onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ path, namespace: from }) =>
       from === namespace ? { path, external: true } : { path, namespace },
     );

@@ -5,7 +5,7 @@ export interface BundledPackage {
   readonly name: string;
   readonly version: string;
   readonly licence: string;
-  /** Of its licence file; '' if it has none. */
+  /** The contents of the licence file, or '' if there is none. */
   readonly text: string;
 }
 
@@ -30,7 +30,7 @@ export function packageAt(folder: string): BundledPackage {
   };
 }
 
-/** What the licences of bundled packages ask to be passed on with them. */
+/** Builds the third-party licence notice for the bundled packages. */
 export function noticeOf(packages: readonly BundledPackage[]): string {
   const parts = packages.map(({ name, version, licence, text }) => `${name} ${version} (${licence})\n\n${text}`);
   return ['Rollcall contains these packages.', ...parts].join(`\n\n${'-'.repeat(80)}\n\n`).concat('\n');

@@ -39,5 +39,5 @@ function parsed(): ShowOptions | undefined {
 const options = parsed();
 if (options === undefined) process.exitCode = 2;
 else if (options.help) process.stdout.write(`${usage}\n`);
-// Ends at once: a timer or a connection that is still there must not keep what has said that it ended.
+// Exit explicitly, so that a leftover timer or connection cannot keep the process alive.
 else process.exit(await main(options));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 
-/** What a process of the fleet tells on its standard output, one JSON object a line. */
+/** The events that a fleet process prints to stdout, as JSON lines. */
 export type FleetReport =
   | { readonly event: 'serving'; readonly address: string }
   | {
@@ -29,7 +29,7 @@ export interface FleetProcessOptions {
 
 const program = join(import.meta.dirname, 'fleet-service.ts');
 
-/** A gRPC server of the fleet as a process of its own, as its starter sees it. */
+/** The parent's handle on a child process that runs one of the fleet's gRPC servers. */
 export class FleetProcess {
   readonly service: string;
   readonly id: string;
@@ -42,7 +42,7 @@ export class FleetProcess {
   registerMs = 0;
   /** When its registration or last renewal was reported, by performance.now(). */
   renewedAtMs = 0;
-  /** What it said went wrong; empty while nothing did. */
+  /** The error that the process reported, or ''. */
   failure = '';
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   #running = true;
@@ -52,8 +52,8 @@ export class FleetProcess {
     this.service = options.service;
     this.id = options.id;
     const args = ['--import', import.meta.resolve('tsx'), program, options.service, options.id, `${options.ttlMs}`];
-    // A process group of its own: Ctrl-C reaches who started it, who then ends it in order. Should that one be gone
-    // without a word, the closed standard input tells.
+    // With a separate process group, Ctrl-C reaches only the parent, which stops the child gracefully. If the parent
+    // dies, the child sees its stdin close.
     this.#child = spawn(process.execPath, [...args, ...options.servers], {
       stdio: ['pipe', 'pipe', 'pipe'],
       detached: true,
@@ -81,7 +81,7 @@ export class FleetProcess {
     return this.#running;
   }
 
-  /** The end of what it wrote to its standard error. */
+  /** The tail of the process's stderr. */
   get errors(): string {
     return this.#errors;
   }
@@ -94,7 +94,7 @@ export class FleetProcess {
     await gone;
   }
 
-  /** SIGTERM, and SIGKILL where that has not ended it after `graceMs`. */
+  /** Sends SIGTERM, then SIGKILL after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), graceMs);
     await this.end('SIGTERM');

@@ -12,7 +12,7 @@ import { patienceMs } from './machine.ts';
 
 const [service = '', id = '', ttlText = '', ...servers] = process.argv.slice(2);
 const ttlMs = Number(ttlText);
-/** Above the longest time without a leader; a process that ends waits no longer for its deregistration. */
+/** The deregistration timeout at shutdown. It exceeds the longest time without a leader. */
 const goodbyeMs = 4_000;
 
 function report(what: FleetReport): void {
@@ -34,7 +34,7 @@ async function serve(): Promise<{ readonly server: Server; readonly port: number
   return { server, port };
 }
 
-/** The registration of this process: made, kept, made anew where it was lost, and taken back at the end. */
+/** Registers this process, renews its lease, re-registers if the lease is lost, and deregisters at shutdown. */
 class Registration {
   readonly #client = new RollcallClient({ servers, callTimeoutMs: patienceMs });
   readonly #port: number;
@@ -116,7 +116,7 @@ function told(): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  // Whoever reads the reports may be gone first; that ends this process in order, not by an error.
+  // The parent may exit first. That should cause a graceful shutdown, not a crash.
   process.stdout.on('error', () => undefined);
   const end = told();
   const { server, port } = await serve();
@@ -124,11 +124,11 @@ async function main(): Promise<void> {
   const registration = new Registration(port);
   await registration.register(false).catch(fail);
   await end;
-  // First out of the registry, then out of service: nobody is sent to a server that has closed.
+  // Deregister before closing, so that no client is sent to a closed server.
   await registration.close().catch(fail);
   server.forceShutdown();
 }
 
 await main();
-// A closed standard input or an open one: nothing more is to come, and nothing is to be waited for.
+// Exit even if stdin is still open.
 process.exit();

@@ -3,13 +3,13 @@ import { grpc } from '../../src/gen/rollcall.js';
 
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 
-/** What a server answered to `grpc.health.v1.Health/Check`, and how long the call took with its connection. */
+/** The result of `grpc.health.v1.Health/Check`, and its latency including connection setup. */
 export interface HealthAnswer {
   readonly status: string;
   readonly durationMs: number;
 }
 
-/** Calls a server once over a connection of its own. @throws {Error} of gRPC where it does not answer in time. */
+/** Calls a server over a new connection. Rejects with the gRPC error on timeout. */
 export async function checkHealth(address: string, name: string, timeoutMs: number): Promise<HealthAnswer> {
   const client = new Client(address, credentials.createInsecure());
   const startMs = performance.now();

@@ -1,16 +1,16 @@
 import { relative } from 'node:path';
 import type { Stage } from './stage.ts';
 
-/** Where the command line looks without being told; the rest of its list is the same. */
+/** The ports that the CLI tries by default after `firstPort`. */
 const defaultPorts: readonly number[] = [7410, 7420, 7430];
 
-/** Where the command line looks first: `rollcall dev` has this port. */
+/** The first port that the CLI tries, used by `rollcall dev`. */
 export const firstPort = 7400;
 
 /**
- * Commands to try against what runs, with its real names, addresses and process ids.
+ * Suggests commands for the running demo, with its real names, addresses and pids.
  *
- * @param isFirstTaken Somebody listens at `firstPort`, and would answer in the place of these members.
+ * @param isFirstTaken Another process listens on `firstPort` and would respond instead of these members.
  */
 export function commandsToTry(stage: Stage, isFirstTaken: boolean): readonly string[] {
   const [plan] = stage.plans;
@@ -24,7 +24,7 @@ export function commandsToTry(stage: Stage, isFirstTaken: boolean): readonly str
     'npx rollcall watch greeter',
     'npx rollcall register greeter --id mine --endpoint main=grpc://127.0.0.1:50051 --ttl 5s --keep-alive',
     ...kills.slice(0, 1),
-    `kill -9 ${stage.cluster.pidOf(plan?.id ?? '') ?? ''}   # member ${plan?.id ?? ''}: the others go on`,
+    `kill -9 ${stage.cluster.pidOf(plan?.id ?? '') ?? ''}   # member ${plan?.id ?? ''}: the others continue`,
     `npx rollcall serve --config ${relative('', plan?.configuration ?? '')}   # it comes back`,
     `curl -s http://127.0.0.1:${plan?.http ?? 0}/metrics | grep ^rollcall_`,
   ];

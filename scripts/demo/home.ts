@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path';
 import { type Document, parseDocument } from 'yaml';
 import { type MemberPlan, planMembers } from '../../test/kit/processes/process-cluster.ts';
 
-/** Where a run keeps what outlives it, and the members it starts. */
+/** The demo's persistent files and the members that it starts. */
 export interface Home {
   readonly directory: string;
   readonly logDirectory: string;
@@ -24,8 +24,8 @@ export function defaultHome(): Home {
 }
 
 /**
- * A directory of the user's own. Its configurations are copies of those that are shipped, made anew each time, with
- * ports that were free the first time: the data remembers the members' addresses.
+ * Sets up a user-supplied directory. The shipped configurations are copied on every run, but keep the free ports chosen
+ * in the first run, because the data contains the members' addresses.
  */
 export async function homeAt(directory: string): Promise<Home> {
   const absolute = resolve(directory);

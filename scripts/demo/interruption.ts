@@ -4,23 +4,20 @@ const exitCodes = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 export interface Interruption {
   readonly exitCode: number;
   readonly reason: string;
-  /** Nobody reads what is printed any more. */
+  /** The output stream is closed. */
   readonly mute: boolean;
 }
 
 /** npm hands on the signal that the terminal has sent as well: one Ctrl-C may arrive twice. */
 const sameSignalMs = 1_000;
 
-/**
- * Everything that ends a run from outside or by a fault: signals, a reader of the output that is gone, an error that
- * nobody caught.
- */
+/** Collects the events that abort a run: signals, closed output and uncaught errors. */
 export class Interruptions {
   readonly #first: Promise<Interruption>;
   #interrupt!: (interruption: Interruption) => void;
   #atMs: number | undefined;
 
-  /** @param onImpatient A second signal, later than the first: end at once. */
+  /** @param onImpatient Called on a second, later signal, to exit immediately. */
   constructor(onImpatient: () => void) {
     this.#first = new Promise((resolve) => {
       this.#interrupt = resolve;
@@ -34,7 +31,7 @@ export class Interruptions {
       });
     }
     for (const stream of [process.stdout, process.stderr]) {
-      stream.on('error', () => this.#interrupt({ exitCode: 1, reason: 'nobody reads the output', mute: true }));
+      stream.on('error', () => this.#interrupt({ exitCode: 1, reason: 'the output was closed', mute: true }));
     }
     const fault = (error: unknown): void => {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -1,11 +1,11 @@
 import { availableParallelism, loadavg } from 'node:os';
 
-/** Threads that want to run, as an average over the last minute, for each core. */
+/** The one-minute load average per core above which the machine counts as busy. */
 const busyLoadPerCore = 2;
 
 /**
- * Bounds what would otherwise never end. A step waits until what it waits for holds, or a process has ended: how long
- * that takes is up to the machine.
+ * A generous timeout that only guards against hangs. A step waits until its condition holds or a process exits, and how
+ * long that takes depends on the machine.
  */
 export const patienceMs = 300_000;
 
@@ -15,9 +15,9 @@ export function busyText(load = loadavg()[0] ?? 0, cores = availableParallelism(
   return `the machine is busy (load ${load.toFixed(1)} on ${cores} ${cores === 1 ? 'core' : 'cores'})`;
 }
 
-/** What to do behind a failure. */
+/** The advice printed after a failure. */
 export function nextText(busy: string | undefined): string {
   return busy === undefined
-    ? 'next: see why at the ends of the logs above, then start it again'
+    ? 'next: look for the cause in the logs above, then start it again'
     : `next: ${busy}; end other work on it, then start it again`;
 }

@@ -16,11 +16,11 @@ export const usage = `Usage: npm start [-- OPTIONS]
 Starts three members on 127.0.0.1 from cluster-configs/three-members, runs a fleet of gRPC servers against them, kills
 one of the fleet and then the leader, shows what happens, and leaves everything running until Ctrl-C.
 
-  --once            end after the show: 0 if every step held, 1 otherwise; nothing is left running
-  --directory DIR   keep data and logs in DIR instead of .rollcall, on free ports that are drawn at the first start
-  --help            print this
+  --once            exit after the demo: 0 if every step passed, 1 otherwise; nothing is left running
+  --directory DIR   keep data and logs in DIR instead of .rollcall, on free ports chosen at the first start
+  --help            show this help
 
-Environment: NO_COLOR turns colours off; they are used on a terminal alone.`;
+Environment: NO_COLOR turns colours off; they are used only on a terminal.`;
 
 /** @throws {Error} naming the argument that is not understood. */
 export function parseShowOptions(args: readonly string[]): ShowOptions {

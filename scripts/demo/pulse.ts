@@ -13,10 +13,7 @@ export interface Beat {
 const pulseTtlMs = 3_600_000;
 const pauseMs = 10;
 
-/**
- * Registers the same instance over and over, one call at a time, so that it can be seen for how long no write was
- * acknowledged. In a namespace of its own, which nobody watches.
- */
+/** Measures write downtime by registering one instance repeatedly, one call at a time, in an unwatched namespace. */
 export class Pulse {
   readonly beats: Beat[] = [];
   readonly #client: RollcallClient;
@@ -31,7 +28,7 @@ export class Pulse {
     });
   }
 
-  /** Beats so far that were sent after a moment, the first of them first. @throws what ended the pulse. */
+  /** Returns the writes sent after `moment`, oldest first. Throws if the write loop has failed. */
   sentAfter(moment: number): readonly Beat[] {
     if (this.#failure !== undefined) throw this.#failure;
     return this.beats.filter(({ sentAtMs }) => sentAtMs > moment);
@@ -47,7 +44,7 @@ export class Pulse {
     return longest;
   }
 
-  /** Ends it and removes what it registered. Rejects with what ended the pulse before. */
+  /** Stops writing and deregisters the instance. Rejects if the write loop has failed. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#done;

@@ -3,7 +3,7 @@ import type { Home } from './home.ts';
 import { takenPorts } from './ports.ts';
 import { readRunRecord, survivors } from './run-record.ts';
 
-/** Why this run may not start: somebody else has its ports, or an earlier run is still there. Lines for a person. */
+/** Returns a message for the user if a port is in use or an earlier run is still alive. */
 export async function refusal(home: Home): Promise<readonly string[] | undefined> {
   const record = readRunRecord(home.recordFile);
   const left = record === undefined ? undefined : survivors(record);
@@ -37,8 +37,8 @@ async function portsRefusal(home: Home): Promise<readonly string[] | undefined> 
     const [first] = taken;
     return [
       ...lines,
-      `See who it is with: ss -ltnp 'sport = :${first?.port ?? 0}'   (or: lsof -iTCP:${first?.port ?? 0} -sTCP:LISTEN)`,
-      'End it and start again, or take free ports and another directory: npm start -- --directory DIR',
+      `Find the process: ss -ltnp 'sport = :${first?.port ?? 0}'   (or: lsof -iTCP:${first?.port ?? 0} -sTCP:LISTEN)`,
+      'Stop it and try again, or use free ports and another directory: npm start -- --directory DIR',
     ];
   } finally {
     asker.close();

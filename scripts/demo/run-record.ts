@@ -7,14 +7,14 @@ export interface RunProcess {
   readonly pid: number;
 }
 
-/** What a run writes down of itself, so that the next one can say what a run that was killed left behind. */
+/** The pids of a run, saved so that the next run can report leftover processes. */
 export interface RunRecord {
   /** The process of `npm start` itself. */
   readonly pid: number;
   readonly processes: readonly RunProcess[];
 }
 
-/** Replaces the record in one step: a reader never sees half of one. */
+/** Replaces the record atomically. */
 export function writeRunRecord(file: string, record: RunRecord): void {
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(`${file}.new`, `${JSON.stringify(record, null, 2)}\n`);
@@ -25,7 +25,7 @@ export function removeRunRecord(file: string): void {
   rmSync(file, { force: true });
 }
 
-/** undefined where there is none, or none that can be read: it is a help, nothing depends on it. */
+/** Returns undefined if the record is missing or unreadable: it is only advisory. */
 export function readRunRecord(file: string): RunRecord | undefined {
   if (!existsSync(file)) return undefined;
   try {
@@ -48,8 +48,8 @@ export function isAlive(pid: number): boolean {
 }
 
 /**
- * What still runs of a recorded run. Ids are used again by the system: where /proc can be asked (Linux), a process
- * counts only if its command line is one of ours.
+ * Finds the recorded processes that are still running. Pids are reused, so on Linux the command line in /proc must
+ * match too.
  */
 export function survivors(record: RunRecord): { readonly show: boolean; readonly processes: readonly RunProcess[] } {
   return {

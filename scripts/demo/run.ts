@@ -10,10 +10,10 @@ import { duration, type Screen, seconds } from './screen.ts';
 import { Stage } from './stage.ts';
 import { type Step, steps } from './steps.ts';
 
-/** The fleet's leases: short, so that a death is seen soon; not where a process may wait for its turn as long. */
+/** The fleet's lease TTL: short, to detect a crash quickly, except on a busy machine where a process may stall. */
 const ttlMs = 3_000;
 const busyTtlMs = 15_000;
-/** A step that takes so long says why, and again each time. */
+/** The interval at which a slow step prints a progress message. */
 const longMs = 20_000;
 const logLines = 15;
 
@@ -34,9 +34,9 @@ export class Run {
   readonly #scene: Scene;
   readonly #interruptions: Interruptions;
   readonly #outcomes: Outcome[] = [];
-  /** Ends the step under way: a process has ended that should be there. */
+  /** Fails the current step when a process exits unexpectedly. */
   #onLoss: (error: Error) => void = () => undefined;
-  /** A step that is still under way fails now because everything is taken from it: nobody wants to hear of that. */
+  /** Suppresses errors from a step that fails only because of the shutdown. */
   #ending = false;
   #playedMs = 0;
 
@@ -89,14 +89,14 @@ export class Run {
     return { kind: 'held' };
   }
 
-  /** undefined where it held. */
+  /** Returns undefined if the step passed. */
   async #playStep(step: Step, position: string): Promise<Ending | undefined> {
     this.#screen.step(position, step.title);
     const loss = new Promise<never>((_resolve, reject) => {
       this.#onLoss = reject;
     });
     const slow = setInterval(() => {
-      this.#screen.alarm('npm start', `this step goes on; ${busyText() ?? 'the machine is not busy: see the logs'}`);
+      this.#screen.alarm('npm start', `still waiting; ${busyText() ?? 'the machine is not busy: see the logs'}`);
     }, longMs);
     try {
       const measured = await Promise.race([step.run(this.#scene), loss]);
@@ -117,7 +117,7 @@ export class Run {
 
   #lost(name: string, how: string): void {
     this.#screen.alarm(name.replace(/^.*\//, ''), `has ended: ${how}`);
-    this.#onLoss(new Error(`${name} has ended by itself: ${how}`));
+    this.#onLoss(new Error(`${name} exited unexpectedly: ${how}`));
   }
 
   #summarize(): void {
@@ -127,7 +127,7 @@ export class Run {
     }
   }
 
-  /** What helps to understand a failure: the ends of the logs, and what the fleet complained of. */
+  /** Prints the log tails and the fleet's errors after a failure. */
   #explain(): void {
     for (const { id } of this.#stage.plans) {
       this.#screen.title(`The end of ${this.#stage.cluster.logFileOf(id)}`);
@@ -135,7 +135,7 @@ export class Run {
     }
     for (const { name, errors } of this.#stage.fleet) {
       if (errors === '') continue;
-      this.#screen.title(`What ${name} wrote to its standard error`);
+      this.#screen.title(`Standard error of ${name}`);
       this.#screen.faint(errors.trimEnd());
     }
   }
@@ -144,13 +144,13 @@ export class Run {
     const { size } = this.#scene.watch?.instances ?? { size: 0 };
     const [{ web } = { web: undefined }] = this.#stage.plans;
     const commands = commandsToTry(this.#stage, await isTaken(firstPort));
-    this.#screen.title(`The cluster and its ${size} instances go on until Ctrl-C.`);
+    this.#screen.title(`The cluster and its ${size} instances keep running until Ctrl-C.`);
     if (web !== undefined) this.#screen.text(`\nIn a browser: http://127.0.0.1:${web}/ui/`);
     this.#screen.text('In another terminal:');
     this.#screen.text('');
     for (const command of commands) this.#screen.text(`  ${command}`);
     this.#screen.text('');
-    this.#screen.faint(`data and logs: ${this.#home.directory}; what the watch sees follows here`);
+    this.#screen.faint(`data and logs: ${this.#home.directory}; watch events appear below`);
     this.#screen.text('');
   }
 
@@ -159,7 +159,7 @@ export class Run {
     else this.#screen.alarm('npm start', `interrupted: ${reason}`);
   }
 
-  /** Ends all, and says whether that is so. */
+  /** Stops all processes and returns any that survived. */
   async #end(): Promise<readonly RunProcess[]> {
     const startMs = performance.now();
     this.#onLoss = () => undefined;

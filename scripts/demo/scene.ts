@@ -7,7 +7,7 @@ import type { Screen } from './screen.ts';
 import type { ShownWatch } from './shown-watch.ts';
 import type { Stage } from './stage.ts';
 
-/** What the steps have in common, and what one leaves for the next. */
+/** State shared between the steps. */
 export interface Scene {
   readonly screen: Screen;
   readonly stage: Stage;
@@ -24,7 +24,7 @@ export interface KilledLeader {
   readonly id: string;
   /** By performance.now(). */
   readonly atMs: number;
-  /** Applied index and fleet (with incarnations) of just before. */
+  /** The applied index and the fleet's incarnations just before the kill. */
   readonly appliedIndex: number;
   readonly fleet: ReadonlyMap<FleetProcess, number>;
 }
@@ -39,17 +39,17 @@ export function killedOf({ killed }: Scene): KilledLeader {
   return killed;
 }
 
-/** waitFor, for what can be looked at without asking anybody. */
+/** `waitFor` with a synchronous condition. */
 export function waitUntil(what: string, holds: () => boolean): Promise<true> {
   return waitFor(what, patienceMs, () => Promise.resolve(holds() ? true : undefined));
 }
 
-/** What a member says of itself, as soon as it answers. */
+/** Returns a member's status as soon as it responds. */
 export function statusOf({ stage }: Scene, id: string): Promise<Status> {
   return waitFor(`member ${id} to answer`, patienceMs, () => stage.cluster.statusOf(id));
 }
 
-/** Throws where a process of the fleet has said that something went wrong. */
+/** Throws if the fleet process has reported an error. */
 export function assertWell(service: FleetProcess): void {
   if (service.failure !== '') throw new Error(`${service.name}: ${service.failure}`);
 }

@@ -20,10 +20,10 @@ const codes: Readonly<Record<Colour, readonly [number, number]>> = {
   cyan: [36, 39],
 };
 
-/** Who a line is about, so that the eye finds it. */
+/** The width of the column that names a line's subject. */
 const whoWidth = 10;
 
-/** One line a happening, each with its time since the start; quiet once it is closed. */
+/** Prints one line per event, with the elapsed time. Prints nothing once closed. */
 export class Screen {
   readonly #options: ScreenOptions;
   #closed = false;
@@ -45,12 +45,12 @@ export class Screen {
     this.#print(`\n${this.#time()}  ${this.#paint('bold', `${position}  ${text}`)}\n`);
   }
 
-  /** Something that happened: `who` it concerns and what, which may be the text of others. */
+  /** Prints an event about `who`. The text may come from another process. */
   line(who: string, text: string): void {
     this.#print(`${this.#time()}    ${this.#paint('cyan', who.padEnd(whoWidth))} ${printable(text)}\n`);
   }
 
-  /** The same for what must not be overlooked: a process killed on purpose, a member gone. */
+  /** Prints a highlighted event, such as a deliberate kill or a lost member. */
   alarm(who: string, text: string): void {
     this.#print(`${this.#time()}    ${this.#paint('yellow', who.padEnd(whoWidth))} ${printable(text)}\n`);
   }
@@ -78,7 +78,7 @@ export class Screen {
     this.#print(`${this.#paint('dim', indented(text))}\n`);
   }
 
-  /** Nothing is printed any more: whoever reads has gone. */
+  /** Stops printing, because the output is closed. */
   close(): void {
     this.#closed = true;
   }
@@ -104,17 +104,17 @@ function indented(text: string): string {
   return text.replace(/^(?=.)/gm, '  ');
 }
 
-/** `NO_COLOR` set to anything but nothing turns colours off, also on a terminal (no-color.org). */
+/** A non-empty `NO_COLOR` disables colours even on a terminal (no-color.org). */
 export function wantsColours(isTerminal: boolean, env: NodeJS.ProcessEnv): boolean {
   return isTerminal && (env['NO_COLOR'] ?? '') === '' && env['TERM'] !== 'dumb';
 }
 
-/** `12.34 s`: for moments on the line of time. */
+/** Formats a timestamp: `12.34 s`. */
 export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(2)} s`;
 }
 
-/** `3.4 ms`, `340 ms` or `3.40 s`: for what was measured. */
+/** Formats a duration: `3.4 ms`, `340 ms` or `3.40 s`. */
 export function duration(ms: number): string {
   if (ms >= 1_000) return seconds(ms);
   return ms >= 10 ? `${ms.toFixed(0)} ms` : `${ms.toFixed(1)} ms`;

@@ -12,7 +12,7 @@ export interface SeenRemoval {
   readonly atMs: number;
 }
 
-/** A watch of every service, which prints what it is told and keeps what the steps ask for. */
+/** Watches all services, prints the events and records them for the steps. */
 export class ShownWatch {
   readonly removals: SeenRemoval[] = [];
   readonly #watch: Watch;
@@ -20,7 +20,7 @@ export class ShownWatch {
   #batches = 0;
   #events = 0;
   #interruptions = 0;
-  /** Told already that the stream broke; no batch has come since. */
+  /** A broken stream has been reported, and no batch has arrived since. */
   #isBroken = false;
   #member = '';
   #failure: Error | undefined;
@@ -36,14 +36,14 @@ export class ShownWatch {
         this.#isBroken = true;
         screen.line(
           'watch',
-          `stream of ${this.#member} broke (${error.reason}): goes on from revision ${this.revision}`,
+          `stream of ${this.#member} broke (${error.reason}): resuming from revision ${this.revision}`,
         );
       },
     });
     this.#ended = this.#read();
   }
 
-  /** Whether the first batch, a snapshot, is there. @throws what ended the watch. */
+  /** Whether the initial snapshot has arrived. Throws if the watch has failed. */
   get begun(): boolean {
     this.#assertGoesOn();
     return this.#batches > 0;
@@ -61,7 +61,7 @@ export class ShownWatch {
     return this.#interruptions;
   }
 
-  /** What is there, by `service/id`. @throws what ended the watch. */
+  /** The current instances by `service/id`. Throws if the watch has failed. */
   get instances(): ReadonlyMap<string, Instance> {
     this.#assertGoesOn();
     return this.#watch.instances;
@@ -88,7 +88,7 @@ export class ShownWatch {
     if (batch.kind === 'snapshot' || batch.kind === 'reset') {
       const held = batch.events.length === 1 ? '1 instance' : `${batch.events.length} instances`;
       this.#screen.line('watch', `${batch.kind} from ${member} at revision ${batch.to}: ${held}`);
-    } else if (member !== this.#member) this.#screen.line('watch', `${member} goes on behind revision ${batch.from}`);
+    } else if (member !== this.#member) this.#screen.line('watch', `${member} resumes after revision ${batch.from}`);
     this.#member = member;
     if (batch.kind === 'delta') for (const event of batch.events) this.#show(event);
   }

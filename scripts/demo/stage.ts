@@ -6,14 +6,14 @@ import { isAlive, type RunProcess, removeRunRecord, survivors, writeRunRecord } 
 export interface StageOptions {
   readonly home: Home;
   readonly ttlMs: number;
-  /** A process has ended that nobody ended here. `how`: its exit code or signal. */
+  /** Called when a process exits unexpectedly. `how` is its exit code or signal. */
   readonly onLost: (name: string, how: string) => void;
 }
 
 const fleetGraceMs = 5_000;
 const memberGraceMs = 10_000;
 
-/** All processes of a run: whoever they are, they end here, and none is started once the end has begun. */
+/** Owns all processes of a run. Starts none once shutdown has begun. */
 export class Stage {
   readonly cluster: ProcessCluster;
   readonly #options: StageOptions;
@@ -95,7 +95,7 @@ export class Stage {
     await Promise.all(this.fleet.map((service) => service.stop(fleetGraceMs)));
   }
 
-  /** Ends the members. Resolves with whatever of all that was ever started is still there. */
+  /** Stops the members. Resolves with any started processes that are still alive. */
   async stopMembers(): Promise<readonly RunProcess[]> {
     this.#closing = true;
     await this.cluster.stop(memberGraceMs);
@@ -105,7 +105,7 @@ export class Stage {
     return left;
   }
 
-  /** The last resort of a process that ends now: no waiting, no deregistering. */
+  /** Kills all children on exit, without waiting or deregistering. */
   killAll(): void {
     this.#closing = true;
     const members = this.plans.map(({ id }) => this.cluster.pidOf(id));
@@ -114,7 +114,7 @@ export class Stage {
   }
 
   #assertOpen(): void {
-    if (this.#closing) throw new Error('everything is being ended');
+    if (this.#closing) throw new Error('the demo is shutting down');
   }
 
   #note(name: string, pid: number | undefined): number {

@@ -12,7 +12,7 @@ import { ShownWatch } from './shown-watch.ts';
 /** One thing that is shown and checked. */
 export interface Step {
   readonly title: string;
-  /** Does it and resolves with what was measured; rejects where something did not hold. */
+  /** Runs the step and resolves with its measurement. Rejects if a check fails. */
   readonly run: (scene: Scene) => Promise<string>;
 }
 
@@ -20,8 +20,8 @@ export const steps: readonly Step[] = [
   { title: 'Three members agree on a leader', run: startMembers },
   { title: 'A fleet registers itself with leases', run: startFleet },
   { title: 'A client discovers the fleet and calls it', run: callFleet },
-  { title: 'A service is killed and leaves by its lease', run: killService },
-  { title: 'The leader is killed, registration goes on', run: killLeader },
+  { title: 'A service is killed and its lease expires', run: killService },
+  { title: 'The leader is killed, registration continues', run: killLeader },
   { title: 'The leases survive the change of leader', run: leasesSurvive },
   { title: 'The killed member returns and catches up', run: memberReturns },
 ];
@@ -108,7 +108,7 @@ async function killService(scene: Scene): Promise<string> {
     watch.removals.find(({ name, incarnation }) => name === victim && incarnation >= condemned.incarnation);
   await waitUntil(`the watch to see ${victim} leave`, () => removal() !== undefined);
   const seen = removal();
-  if (seen?.cause !== 'lease-expired') throw new Error(`${victim} left by ${seen?.cause ?? ''}, not by its lease`);
+  if (seen?.cause !== 'lease-expired') throw new Error(`${victim} was removed by ${seen?.cause ?? ''}, not by expiry`);
   const afterKillMs = Math.max(0, seen.atMs - killedAtMs);
   const afterRenewalMs = seen.atMs - condemned.renewedAtMs;
   const { found, revision } = await discoverExactly(scene, condemned.service);
@@ -156,7 +156,7 @@ async function elected({ screen, stage }: Scene, killedAtMs: number): Promise<st
 /** The member that acknowledged the first registration that was sent after the kill. */
 async function firstBeat({ screen }: Scene, pulse: Pulse, killedAtMs: number): Promise<string> {
   const look = (): Promise<Beat | undefined> => Promise.resolve(pulse.sentAfter(killedAtMs)[0]);
-  const beat = await waitFor('a registration behind the death of the leader', patienceMs, look);
+  const beat = await waitFor('a registration after the leader was killed', patienceMs, look);
   const afterMs = beat.acknowledgedAtMs - killedAtMs;
   screen.line('writer', `first registration acknowledged by ${beat.member}, ${duration(afterMs)} after the kill`);
   return beat.member;
@@ -215,7 +215,7 @@ async function memberReturns(scene: Scene): Promise<string> {
   return `applied ${index} on all, ${duration(tookMs)} after its start; ${appliedIndex} when it was killed`;
 }
 
-/** The member that has returned answers by itself, and is up to date: the answer is linearizable. */
+/** Checks that the restarted member serves an up-to-date, linearizable read. */
 async function asksOnly(scene: Scene, id: string): Promise<void> {
   const { screen, stage } = scene;
   const client = new RollcallClient({ servers: stage.addressOf(id), callTimeoutMs: patienceMs });

@@ -38,7 +38,7 @@ export function canHoldProgram(node: string): boolean {
   return process.platform === 'linux' && readFileSync(node).includes(fuse);
 }
 
-/** Two packages look for files beside their modules. */
+/** Patches two packages that look for files next to their modules. */
 const withoutFiles: Plugin = {
   name: 'without-files',
   setup: (bundle) => {
@@ -57,7 +57,7 @@ const withoutFiles: Plugin = {
   },
 };
 
-/** Resolves with the packages that the file has beside those of dist/. */
+/** Resolves with the packages bundled in addition to those in dist/. */
 export async function makeExecutable(options: ExecutableOptions): Promise<readonly BundledPackage[]> {
   const { architecture, maker, node, out } = options;
   const work = mkdtempSync(join(tmpdir(), 'rollcall-executable-'));
@@ -82,7 +82,7 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
     execFileSync(maker, ['--experimental-sea-config', 'sea.json'], { cwd: work, stdio: 'pipe' });
     copyFileSync(node, out);
     chmodSync(out, 0o755);
-    // Before the program goes in: afterwards, this would break the file. Without these tools it stays larger.
+    // Strip before injecting the program: stripping afterwards corrupts the file. These tools are optional.
     ['llvm-strip', 'strip'].some((strip) => spawnSync(strip, ['--strip-all', out]).status === 0);
     const inject = [join(root, 'node_modules/postject/dist/cli.js'), out, 'NODE_SEA_BLOB', join(work, 'blob')];
     execFileSync(process.execPath, [...inject, '--sentinel-fuse', fuse], { stdio: 'pipe' });
@@ -110,7 +110,7 @@ async function bundleInto(outdir: string): Promise<readonly BundledPackage[]> {
   return packagesOf(root, Object.keys(metafile.inputs));
 }
 
-/** Their paths, by their names in the package. */
+/** Maps the name of each file in the package to its path. */
 function packageFiles(hasCaches: boolean): Record<string, string> {
   const paths = ['dist/base', 'dist/cli', 'dist/server', 'dist/ui', 'proto']
     .flatMap((folder) => readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))

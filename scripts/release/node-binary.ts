@@ -33,5 +33,5 @@ function fetched(architecture: Architecture, work: string): string {
   const name = `node-linux-${architecture}@${nodeVersion}`;
   const file = join(work, execFileSync('npm', ['pack', '--silent', name], { cwd: work, encoding: 'utf8' }).trim());
   if (createHash('sha512').update(readFileSync(file)).digest('base64') === hashes[architecture]) return file;
-  throw new Error(`${name} has another checksum than scripts/release/node-binary.ts names`);
+  throw new Error(`${name} does not match the checksum in scripts/release/node-binary.ts`);
 }

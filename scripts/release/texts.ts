@@ -1,10 +1,10 @@
-/** `git@host:owner/name.git` and the like as the page of the repository. */
+/** Converts a git remote such as `git@host:owner/name.git` to the repository's web URL. */
 export function webAddress(remote: string): string | undefined {
   const [, host, path] = /^(?:https:\/\/|ssh:\/\/git@|git@)([\w.-]+)[:/]([\w./-]+?)(?:\.git)?\/?$/.exec(remote) ?? [];
   return host === undefined ? undefined : `https://${host}/${path}`;
 }
 
-/** Links to other files of the repository, which a reader of the package does not have. */
+/** Makes relative links absolute, because the package omits their targets. */
 export function withAbsoluteLinks(markdown: string, repository: string): string {
   return markdown.replace(/(\]\()(?!https?:|#|mailto:)([^)\s]+\))/g, `$1${repository}/blob/main/$2`);
 }

@@ -1,5 +1,4 @@
-// `npm run chaos`: real members under real faults, held against everything that their clients were told. `--help` says
-// how to call it.
+// `npm run chaos`: injects faults into real members and checks every response to their clients. See `--help`.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { join } from 'node:path';
@@ -77,7 +76,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Every name means all faults that begin with it. */
+/** Each name selects all faults with that prefix. */
 function faultsNamed(names: string): readonly Fault[] {
   if (names === '') return allFaults;
   return names.split(',').flatMap((name) => {
@@ -94,12 +93,12 @@ function writeReport(directory: string, results: readonly RunResult[], command: 
   writeFileSync(join(directory, 'report.txt'), textReport(summary, results, command));
 }
 
-/** What was made for members outlasts this process, if it is not taken back. */
+/** The members' environment, which outlives this process unless it is cleaned up. */
 let openPlace: Place | undefined;
 let chosen: ChosenPlace | undefined;
 let isInterrupted = false;
 
-/** An engine that is busy may take long: then some of it stays. */
+/** The cleanup timeout. A busy Docker engine may exceed it and leave resources behind. */
 const removeMsMax = 15_000;
 
 async function removeAll(): Promise<void> {
@@ -110,7 +109,7 @@ async function removeAll(): Promise<void> {
   await Promise.race([remove(), sleep(removeMsMax)]);
 }
 
-/** A fault of the harness itself: what it has made is taken back all the same. */
+/** Cleans up after an error in the harness itself. */
 function onFault(error: unknown): void {
   process.stderr.write(`the harness has failed: ${error instanceof Error ? error.stack : String(error)}\n`);
   const end = (): void => process.exit(1);
@@ -119,7 +118,7 @@ function onFault(error: unknown): void {
 
 const places = ['auto', 'containers', 'namespaces', 'processes'];
 
-/** What is not to be had here is told in one line. */
+/** Reports an unavailable environment as a one-line error. */
 async function choose(...[asked, ...rest]: Parameters<typeof choosePlace>): Promise<ChosenPlace> {
   if (!places.includes(asked)) refuse(`--place takes ${places.slice(1).join(', ')}; ${asked} is none of them`);
   try {
@@ -129,7 +128,7 @@ async function choose(...[asked, ...rest]: Parameters<typeof choosePlace>): Prom
   }
 }
 
-/** What runs are told to do, whatever they are for. */
+/** The options shared by all campaigns. */
 function common(): Omit<CampaignOptions, 'members' | 'faults' | 'shim' | 'makePlace' | 'onResult'> {
   return {
     onProgress: say,
@@ -141,7 +140,7 @@ function common(): Omit<CampaignOptions, 'members' | 'faults' | 'shim' | 'makePl
   };
 }
 
-/** Whether runs of members with this fault show a broken promise in time. */
+/** Returns whether this mutant causes a violation within the time limit. */
 async function findPlanted(name: string): Promise<boolean> {
   const hunt = plantedHunts[name];
   const faults = hunt === undefined ? faultsNamed(values.faults) : faultsNamed(hunt.faults.join());
@@ -170,7 +169,7 @@ async function findPlanted(name: string): Promise<boolean> {
   }
 }
 
-/** Those of an earlier call would stand among those of this one. */
+/** Removes old histories, so that they do not mix with the new ones. */
 function removeHistories(directory: string): void {
   for (const name of readdirSync(directory)) if (/^history-\d+\.jsonl$/.test(name)) rmSync(join(directory, name));
 }
@@ -213,7 +212,7 @@ async function main(): Promise<number> {
     onResult: (result) => {
       writeFileSync(join(report, `history-${result.plan.seed}.jsonl`), writeHistory(result.history));
       results.push(result);
-      // What is known is there, whatever happens to the next run.
+      // Save the results now, in case the next run crashes.
       writeReport(report, results, command);
       return false;
     },

@@ -1,5 +1,5 @@
-// Searches the states of the real Raft core for a breach of its promises: breadth first from chosen situations, to the
-// end where that is possible, and by random walks. `--help` says how to call it.
+// Searches the state space of the real Raft core for invariant violations: breadth first from chosen scenarios
+// (exhaustively where possible), and by random walks. See `--help`.
 import { readFileSync, existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { RaftCore } from '../../src/core/raft/raft-core.ts';
@@ -55,7 +55,7 @@ const { values } = readOptions({
   },
 });
 
-/** A breach was found, and nothing else went wrong. */
+/** The exit code for a violation with no other error. */
 const breachCode = 3;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -85,7 +85,7 @@ function list(): void {
 
 function replay(given: string): number {
   const text = existsSync(given) ? readFileSync(given, 'utf8') : given;
-  // Neither is such a path a file, nor does it begin with a number of members.
+  // The argument is not a file, and a trace would begin with the member count.
   if (!/^\s*[1-9]\s+\S/.test(text)) refuse(`${given} is neither a file nor a path that a breach has printed`);
   const { story, breach } = followText(RaftCore, text);
   for (const line of story) say(line);
@@ -93,7 +93,7 @@ function replay(given: string): number {
   return breach === undefined ? 0 : breachCode;
 }
 
-/** In a process of its own: progress and the result as lines for the parent. */
+/** Runs a job in a child process, printing progress and the result for the parent. */
 async function child(job: Job, untilMs: number): Promise<void> {
   const progress = (line: string): void => say(JSON.stringify({ progress: line }));
   say(JSON.stringify({ result: await runJob(job, { nowMs: Date.now, progress, untilMs }) }));
@@ -164,7 +164,7 @@ function table(results: readonly JobResult[]): void {
   for (const { name, notes } of results) say(`${name}: ${notes}`);
 }
 
-/** Tells a breach, if there is one, and how to see it again. Returns the exit code. */
+/** Prints any violation and how to reproduce it. Returns the exit code. */
 function told(result: JobResult | undefined): number {
   const breach = result?.breach;
   if (result === undefined || breach === undefined) return 0;

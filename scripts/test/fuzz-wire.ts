@@ -1,4 +1,4 @@
-// Sends a server of src/frontends/grpc/wire in this process right and damaged connections, one for each seed.
+// Fuzzes an in-process src/frontends/grpc/wire server with one valid or corrupt connection per seed.
 import { readOptions, wholeOption } from '../command-line.ts';
 import { runWireCase } from '../../test/kit/fuzz/wire-case.ts';
 

@@ -1,6 +1,6 @@
-// Sends three members whatever a client could send, right and wrong, over all methods and ports, and checks that none
-// ends, that every answer is typed, that a good client is served all the while, that all members agree at the end, and
-// that memory, files and streams come back. `--help` says how to call it.
+// Sends valid and invalid requests to all methods and ports of three members. Checks that no member crashes, every
+// response is typed, a well-behaved client is always served, the members converge, and no memory, files or streams
+// leak. See `--help`.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ const { values } = parseArgs({
   },
 });
 
-/** What the log may keep is small here, so that what is left in memory is what should not be there. */
+/** Log retention is small here, so that remaining memory growth indicates a leak. */
 const extraConfiguration = `storage:\n  logKeepBytes: 1048576\nlog:\n  level: info\n  format: json\n${withoutChecks}`;
 
 async function main(): Promise<number> {
@@ -112,7 +112,7 @@ async function fuzz(
   const startMs = performance.now();
   if (values.only === undefined) {
     const requests = Number(values.requests);
-    // The first twentieth is what memory is compared with: the heap has then grown as far as a working member's does.
+    // The first 5% of requests warm up the heap and set the memory baseline.
     await run.runUntil(requests / 20);
     watchman.warm();
     await run.runUntil(requests);
@@ -145,7 +145,7 @@ async function runOnly(run: FuzzRun, only: string): Promise<void> {
   for (let number = from; number <= to; number++) await run.runCase(number);
 }
 
-/** Errors and what is no JSON line at all: a stack trace of a runtime that gave up. */
+/** Reports logged errors and non-JSON lines, such as the stack trace of a crash. */
 function checkLog(id: string, file: string, onBreach: (text: string) => void): void {
   const lines = readFileSync(file, 'utf8').trimEnd().split('\n');
   for (const line of lines.filter((one) => !/^\{"level":"(?:debug|info|warn)",.*\}$/.test(one)).slice(0, 5)) {

@@ -1,5 +1,5 @@
-// Plants each bug of test/kit/simulator/mutants in a copy of the sources and asks the simulator for it. `--help` lists
-// the options.
+// Applies each mutant in test/kit/simulator/mutants to a copy of the sources, and checks that the simulator detects it.
+// See `--help`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';

@@ -1,5 +1,5 @@
-// Breaks src/core/raft in small mechanical ways, one at a time in a copy, and asks the unit tests of src/core/raft, and for what
-// they leave one minute of the simulator, whether they notice. `--help` says how to call it.
+// Mutation testing for src/core/raft: applies one mutation at a time to a copy and runs the unit tests. Surviving
+// mutants then get one minute of simulation. See `--help`.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { boundedRun } from '../../test/kit/simulator/mutation/bounded-run.ts';
 import type { Mutation } from '../../test/kit/simulator/mutation/mutate-source.ts';

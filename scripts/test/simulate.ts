@@ -38,14 +38,14 @@ interface Options {
 }
 
 const progressEveryMs = 5_000;
-/** One seed in a hundred runs a second time: the same trace, or the run depends on something that it should not. */
+/** One seed in a hundred runs twice to check determinism: the traces must match. */
 const twiceEvery = 100;
 const shrinkRunsMax = 400;
 /** Each fault draws by a number made of the seed and its own: see FaultPlan. */
 const seedMax = 9_000_000_000_000;
 /** Beyond any number of faults or actions of a run. */
 const leftOutMax = 100_000;
-/** What a shell makes of a process that a signal has ended. */
+/** The shell's exit codes for a process killed by a signal. */
 const interruptedCodes = { SIGINT: 130, SIGTERM: 143 } as const;
 
 type Interruption = keyof typeof interruptedCodes;
@@ -64,7 +64,7 @@ function positive(text: string): number {
   return value;
 }
 
-/** A file that cannot be written is told at once, and not behind hours of runs. */
+/** Reports an unwritable file now rather than after hours of runs. */
 function writable(path: string): string {
   try {
     closeSync(openSync(path, 'a'));
@@ -86,7 +86,7 @@ function numbers(text: string): readonly number[] {
   });
 }
 
-/** The other way round: runs of numbers are drawn together. */
+/** The inverse of `numbers`: collapses consecutive numbers into ranges. */
 function ranges(list: readonly number[]): string {
   const parts: string[] = [];
   for (let at = 0; at < list.length; ) {
@@ -122,14 +122,14 @@ function sayBreach(report: SeedReport): void {
   if (breach.checker === 'worker') say('  it may hang, or end its process: the last lines of its story show where');
 }
 
-/** Of a seed that ran twice, its second run. */
+/** Prints how a seed's second run differed from its first. */
 function sayDifference(report: SeedReport): void {
   say(`DIFFERS seed=${report.seed} profile=${report.profile}: the same seed took another way the second time`);
   if (report.breach === undefined) say(`  to replay: ${replayCommand(report)}`);
   else sayBreach(report);
 }
 
-/** What the seed has drawn, without which nobody can tell a long time from a short one. */
+/** Prints the seed's random parameters, which are needed to interpret its timings. */
 function sayPlan({ seed, profile }: SeedRun): void {
   const { ids, setup, faults, work, consulActions, safetyMs } = planRun(seed, profile, new SeededRandom(seed));
   const { tickMs, electionTicksMin, electionTicksMax } = setup.times;
@@ -142,7 +142,7 @@ function sayPlan({ seed, profile }: SeedRun): void {
   );
 }
 
-/** One seed, told as a story. */
+/** Replays one seed and prints its events. */
 async function replay(options: Options, seed: number): Promise<number> {
   const { withoutFaults, withoutActions } = options;
   const run = { seed, profile: profileOf(options, seed), withoutFaults, withoutActions };
@@ -183,7 +183,7 @@ async function many(options: Options): Promise<number> {
   const seedsMax = options.seeds ?? (options.minutes === undefined ? 100 : Number.MAX_SAFE_INTEGER);
   const startMs = performance.now();
   const forMs = options.minutes === undefined ? Number.POSITIVE_INFINITY : options.minutes * 60_000;
-  /** Of the first seed that is not listed: those that are have the time that they need. */
+  /** When the first unlisted seed started. Listed seeds have no time limit. */
   let freshMs: number | undefined;
   const summary = new Summary();
   /** Trace hashes of those that are run twice, by profile and seed. */
@@ -231,7 +231,7 @@ async function many(options: Options): Promise<number> {
     pool.stop();
     say(`interrupted by ${signal}`);
   });
-  // Behind that: whoever reads the first line may send a signal at once.
+  // Print only now: the parent may send a signal as soon as it reads the first line.
   say(`profile ${options.profile}, seeds from ${first}, ${options.workers} processes`);
   try {
     await pool.run();
@@ -249,7 +249,7 @@ async function many(options: Options): Promise<number> {
   return isWell ? 0 : 1;
 }
 
-/** What the runs came to, for whoever keeps count of many of them. */
+/** Writes a summary for tools that aggregate many runs. */
 function writeReport(path: string, first: number, seeds: number, profile: string, summary: Summary): void {
   const { virtualMs, operations, watchSteps } = summary;
   const breaches = summary.breaches.map(({ seed, profile: of, breach }) => ({ seed, profile: of, ...breach }));
@@ -259,14 +259,14 @@ function writeReport(path: string, first: number, seeds: number, profile: string
   writeFileSync(path, `${JSON.stringify(report, undefined, 1)}\n`);
 }
 
-/** With `all` each seed has one of them, soak aside, whose runs are long. */
+/** With `all`, each seed gets one of the profiles, except the slow soak profile. */
 function profileOf({ profile }: Options, seed: number): ProfileName {
   if (profile !== 'all') return profile;
   const short = profileNames.filter((name) => name !== 'soak');
   return short[seed % short.length] ?? 'mixed';
 }
 
-/** The table of planted bugs, and whether each is found: a script of its own, which ends with this one. */
+/** Runs the mutant script as a child process that exits with this one. */
 function plantedBugs({ only, minutesEach }: Options): Promise<number> {
   const script = join(import.meta.dirname, 'mutants.ts');
   const names = only.flatMap((name) => ['--only', name]);
@@ -349,7 +349,7 @@ function readOptions(): Options {
   return options;
 }
 
-/** Options that only go with another one. */
+/** Options that require another option. */
 const needing = [
   ['quiet', 'quiet', 'seed'],
   ['shrink', 'shrink', 'seed'],
@@ -363,7 +363,7 @@ if (process.env[workerMark] === '1') {
   serveSeeds((run) => runSeed(run));
 } else {
   const options = readOptions();
-  // Whoever reads the story may stop to.
+  // The reader may close the pipe early.
   process.stdout.on('error', () => process.exit(1));
   if (options.mutants) process.exitCode = await plantedBugs(options);
   else process.exitCode = options.seed === undefined ? await many(options) : await replay(options, options.seed);

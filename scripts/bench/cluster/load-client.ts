@@ -7,15 +7,15 @@ import { must } from '../../../src/base/assert.ts';
 import { endsWithUs } from '../../../test/kit/processes/process-cluster.ts';
 import { usageOf } from './member-figures.ts';
 
-/** What the program in `load/` is to do. `load/kinds.go` has the kinds. */
+/** A job for the load generator in `load/`. The kinds are defined in `load/kinds.go`. */
 export interface Job {
   /** The name of the cluster. */
   readonly store: string;
   readonly kind: 'register' | 'session' | 'stale' | 'linearizable' | 'watch' | 'keep-alive' | 'fill' | 'await';
-  /** The connections take these in turn. Single writes go to the first. */
+  /** Assigned to connections round-robin. Single writes go to the first address. */
   readonly addresses: readonly string[];
   readonly connections?: number;
-  /** Calls or streams at a time on each connection. */
+  /** Concurrent calls or streams per connection. */
   readonly lanes?: number;
   /** How many `fill` writes, or has written before `await`. */
   readonly instances?: number;
@@ -23,7 +23,7 @@ export interface Job {
   readonly measuredMs?: number;
 }
 
-/** All of it counts the measured time only. */
+/** All values cover only the measurement period. */
 export interface JobResult {
   readonly operations: number;
   readonly seconds: number;

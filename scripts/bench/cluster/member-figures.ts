@@ -9,10 +9,10 @@ export interface Usage {
   readonly rssMib: number;
 }
 
-/** What a process has used of a processor, and holds of memory, as Linux says. */
+/** Reads a process's CPU time and memory use from /proc. */
 export function usageOf(pid: number): Usage {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The name may hold spaces and brackets: fields count from behind it.
+  // The name may contain spaces and parentheses, so count fields from its end.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const cpuMs = ((Number(fields[11]) + Number(fields[12])) * 1_000) / clockTicks;
   const rss = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];

@@ -6,7 +6,7 @@ import { type Job, runJob } from './load-client.ts';
 import { figure, type Sample } from './table.ts';
 
 export interface RoundOptions {
-  /** The client. */
+  /** The path of the load generator. */
   readonly program: string;
   readonly measuredMs: number;
   /** How long members rest before their memory is read. */
@@ -15,7 +15,7 @@ export interface RoundOptions {
 }
 
 export interface RateRow {
-  /** What `--rows` calls it. */
+  /** The name used in `--rows`. */
   readonly group: string;
   readonly title: string;
   readonly kind: Job['kind'];

@@ -22,13 +22,13 @@ export function rise(before: Scrape, after: Scrape, name: string): number {
   return sum;
 }
 
-/** Quantiles of what a histogram of lateness took in between two scrapes, ms. */
+/** Quantiles of a lag histogram between two scrapes, in ms. */
 export interface Lateness {
   readonly count: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
-  /** The bound of the bucket that holds the greatest. */
+  /** The upper bound of the highest non-empty bucket. */
   readonly maxMs: number;
 }
 
@@ -49,7 +49,7 @@ export function lateness(before: Scrape, after: Scrape, kind: string): Lateness 
   return { count, p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs };
 }
 
-/** As Prometheus reads a quantile off: evenly spread within its bucket. */
+/** Interpolates linearly within the bucket, as Prometheus does. */
 function quantile(buckets: readonly { readonly leMs: number; readonly count: number }[], rank: number): number {
   let fromMs = 0;
   let below = 0;

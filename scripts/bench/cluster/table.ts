@@ -26,7 +26,7 @@ function time(samples: readonly Sample[], key: 'serversUs' | 'clientUs'): string
   return us < 1_000 ? `${figure(us)} us` : `${figure(us / 1_000)} ms`;
 }
 
-/** Each round has its own ratio, so a slow minute of the machine meets both sides of it. */
+/** Computes a ratio per round, so that a temporary slowdown of the machine affects both stores. */
 function lead(ours: readonly Sample[], theirs: readonly Sample[]): string {
   const ratios = ours.map(({ unit, value }, round) => {
     const ratio = value / (theirs[round]?.value ?? Number.NaN);

@@ -6,7 +6,7 @@ const patienceMs = 60_000;
 
 async function until(isDone: () => boolean, what: string): Promise<void> {
   for (const endMs = performance.now() + patienceMs; !isDone(); await pause(1)) {
-    if (performance.now() > endMs) throw new Error(`waited in vain until ${what}`);
+    if (performance.now() > endMs) throw new Error(`timed out waiting until ${what}`);
   }
 }
 
@@ -15,10 +15,10 @@ interface Answered {
   readonly atMs: number;
 }
 
-/** So long new queries take to arrive. */
+/** Time allowed for new queries to reach the servers. */
 const settleMs = 1_500;
 
-/** Programs that use Consul's interface of three servers, as its clients do. */
+/** Simulates Consul clients of three servers. */
 export class Clients {
   readonly #pools: readonly Pool[];
 
@@ -32,12 +32,12 @@ export class Clients {
     await Promise.all(this.#pools.map((pool) => pool.destroy()));
   }
 
-  /** Registers so many instances of a service, some at a time. Returns registrations a second. */
+  /** Registers `count` instances, `lanes` at a time. Returns registrations per second. */
   register(service: string, count: number, lanes: number): Promise<number> {
     return this.#rate(count, lanes, (i) => this.#put(service, i, 'a'));
   }
 
-  /** Asks for the healthy instances of a service. Returns answers a second. */
+  /** Queries the healthy instances of a service. Returns responses per second. */
   read(service: string, count: number, lanes: number): Promise<number> {
     return this.#rate(count, lanes, async (i) => void (await this.#ask(`/v1/health/service/${service}?passing`, i)));
   }

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { freePorts } from '../../../test/kit/processes/free-ports.ts';
 import { endsWithUs, planMembers, ProcessCluster } from '../../../test/kit/processes/process-cluster.ts';
 
-/** Three servers that answer Consul's interface. */
+/** Three servers that serve the Consul API. */
 export interface Servers {
   readonly name: string;
   readonly urls: readonly string[];
@@ -28,7 +28,7 @@ export async function startRollcall(directory: string): Promise<Servers> {
   };
 }
 
-/** @param program That of Consul. */
+/** @param program The Consul executable. */
 export async function startConsul(program: string, directory: string): Promise<Servers> {
   const ports = await freePorts(12);
   const servers = [0, 1, 2].map((i) => {
@@ -47,7 +47,7 @@ export async function startConsul(program: string, directory: string): Promise<S
       client_addr: '127.0.0.1',
       retry_join: servers.map((each) => `127.0.0.1:${each.lan}`),
       retry_interval: '1s',
-      // It tells nobody that it runs.
+      // Keeps Consul from contacting its update service.
       disable_update_check: true,
       disable_anonymous_signature: true,
       log_level: 'error',

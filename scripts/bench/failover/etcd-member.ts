@@ -25,7 +25,7 @@ export function etcdCommand(own: EtcdMember, initial: readonly Pick<EtcdMember, 
   return ['etcd', ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`)];
 }
 
-/** Ids of etcd's members fill 64 bits: they are compared as the bytes that they are, in hex. */
+/** etcd member ids use all 64 bits, so they are compared as hex strings. */
 export interface EtcdStatus {
   readonly member: string;
   readonly leader: string;
@@ -33,7 +33,7 @@ export interface EtcdStatus {
   readonly applied: number;
 }
 
-/** undefined where it does not answer, or knows no leader. */
+/** Returns undefined if the member does not respond or has no leader. */
 export async function askEtcd(
   calls: GrpcCalls,
   address: string,

@@ -5,10 +5,10 @@ import { GrpcCalls } from '../../../test/kit/processes/grpc-calls.ts';
 import type { Added, Attempt, LoadKey, LoadStore } from '../../../test/kit/load/load-store.ts';
 
 const readTimeoutMs = 10_000;
-/** About what an instance holds, so that both stores write alike. */
+/** About the size of an instance, so that both stores write similar amounts. */
 const value = 'x'.repeat(100);
 
-/** Keys of etcd. It knows no repeated writes: an attempt that was given up may still be carried out later. */
+/** Writes etcd keys. etcd does not deduplicate retries, so an abandoned attempt may still be applied later. */
 export class EtcdStore implements LoadStore {
   readonly repeatsOnce = false;
   readonly #calls = new GrpcCalls();
@@ -61,7 +61,7 @@ export class EtcdStore implements LoadStore {
     this.#calls.close();
   }
 
-  /** Where its own time for a call is over, etcd calls that an unknown error: it is one to be tried again. */
+  /** etcd reports its own request timeout as UNKNOWN. This converts it to a retryable error. */
   async #call(address: string, path: string, request: Uint8Array, timeoutMs: number): Promise<Buffer> {
     try {
       return await this.#calls.call(address, path, request, timeoutMs);

@@ -6,12 +6,12 @@ import { type EventKind, eventKinds, type GapResult, type GapRound } from './gap
 /** How many rounds of each kind. */
 export type Counts = Readonly<Record<EventKind, number>>;
 
-/** What earlier runs have left; none where there is no such file. */
+/** Reads the results of earlier runs. Returns an empty list if the file is missing. */
 export function readResults(file: string): GapResult[] {
   return existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as GapResult[]) : [];
 }
 
-/** The first result to which nothing can be added. `setups`: how each store is to be measured now, by its name. */
+/** Returns the first result measured with a different setup. `setups` maps each store to its current setup. */
 export function resultOfOtherSetup(
   results: readonly GapResult[],
   setups: ReadonlyMap<string, string>,
@@ -19,13 +19,13 @@ export function resultOfOtherSetup(
   return results.find(({ name, setup }) => setups.has(name) && setups.get(name) !== setup);
 }
 
-/** Old or new, never half of it: an hour of work may be in there. */
+/** Writes atomically, because the file may hold an hour of results. */
 export function writeResults(file: string, results: readonly GapResult[]): void {
   writeFileSync(`${file}.new`, JSON.stringify(results));
   renameSync(`${file}.new`, file);
 }
 
-/** What is left to do of `wanted`, the kinds mixed, so that every part of a run holds some of each. */
+/** Plans the remaining rounds, interleaving the kinds so that a partial run covers all of them. */
 export function planRounds(wanted: Counts, name: string, done: readonly GapResult[]): EventKind[] {
   const before = roundsOf(name, done);
   const moments = eventKinds.flatMap((kind) => {

@@ -4,10 +4,7 @@ import { Load, type WriteGap } from '../../../test/kit/load/load.ts';
 import { sleep, waitFor } from '../../../test/kit/processes/process-cluster.ts';
 import type { Leader, MeasuredCluster } from './measured-cluster.ts';
 
-/**
- * What is done to the leader: SIGKILL; SIGSTOP for one and a half to three seconds; SIGTERM; nothing at all, which
- * shows what gaps there are without it.
- */
+/** The faults injected into the leader: SIGKILL, SIGSTOP for 1.5 to 3 s, SIGTERM, or none as a baseline. */
 export const eventKinds = ['kill', 'pause', 'term', 'none'] as const;
 export type EventKind = (typeof eventKinds)[number];
 
@@ -16,12 +13,12 @@ export interface GapRunOptions {
   /** See GapResult. */
   readonly setup: string;
   readonly random: Random;
-  /** In which order what is done. */
+  /** The faults to inject, in order. */
   readonly plan: readonly EventKind[];
   readonly clients: number;
   readonly lanes: number;
   readonly pauseMs: number;
-  /** The clients rest while the member that was struck starts anew: it is back sooner, and the next round begins. */
+  /** Pauses the clients while the affected member restarts, so that the next round begins sooner. */
   readonly isCalm: boolean;
   /** On the clock of performance.now(). */
   readonly untilMs: number;
@@ -30,27 +27,26 @@ export interface GapRunOptions {
 
 export interface GapRound {
   readonly kind: EventKind;
-  /** The longest time without an acknowledged write, from the strike to the next one. */
+  /** The longest time without an acknowledged write between this fault and the next. */
   readonly gapMs: number;
-  /** When that began, after the strike. */
+  /** The start of the gap, relative to the fault. */
   readonly fromMs: number;
-  /** Of elections: by so much the term has risen. */
+  /** The increase of the Raft term. */
   readonly terms: number;
-  /** By so much a timer of the measuring process was late meanwhile: what the machine itself was short of. */
+  /** Timer lag of the measuring process, which indicates an overloaded machine. */
   readonly lateMs: number;
-  /** Acknowledged, from when nobody was missing until the strike. */
+  /** The acknowledged write rate between the last recovery and the fault. */
   readonly writesPerSecond: number;
-  /** Attempts that were repeated. */
   readonly retries: number;
   /** Writes that were not acknowledged within 15 s of attempts. */
   readonly failed: number;
-  /** From the strike until nobody was missing any more. */
+  /** Time from the fault until all members had recovered. */
   readonly wholeMs: number;
 }
 
 export interface GapResult {
   readonly name: string;
-  /** Of the clients: figures of two sorts are not to be added up. */
+  /** The client settings. Results from different setups must not be combined. */
   readonly setup: string;
   readonly rounds: readonly GapRound[];
   readonly acknowledged: number;
@@ -58,13 +54,13 @@ export interface GapResult {
   readonly seconds: number;
 }
 
-/** Between two looks at everything that was acknowledged. */
+/** Rounds between two verifications of all acknowledged writes. */
 const roundsPerCheck = 25;
 const wholeMsMax = 60_000;
-/** Calm: writes flow for so long behind a strike, and before the next one. */
+/** With `isCalm`, how long writes continue after a fault and before the next one. */
 const flowMs = 400;
 
-/** Does one thing after another to whoever leads, under load, and measures how long no write was acknowledged. */
+/** Injects a series of faults into the leader under load, and measures write downtime. */
 export class GapRun {
   readonly #options: GapRunOptions;
   readonly #load: Load;
@@ -94,7 +90,7 @@ export class GapRun {
     this.#delay.disable();
   }
 
-  /** Of what was done until now, also after a failure. */
+  /** The results so far, available even after a failure. */
   get result(): GapResult {
     return {
       name: this.#options.cluster.name,
@@ -106,7 +102,7 @@ export class GapRun {
     };
   }
 
-  /** Ends with the plan, the time, an interruption or a breach. Rejects where the cluster does not come back. */
+  /** Runs until the plan ends, a timeout, an interruption or a violation. Rejects if the cluster does not recover. */
   async run(): Promise<void> {
     const { cluster, plan, onRound, untilMs } = this.#options;
     cluster.startAll();
@@ -120,7 +116,7 @@ export class GapRun {
         await this.#flowing();
       }
       const round = await this.#round(kind, leader).catch((error: unknown) => {
-        // What was not over in time would else be missing from the figures, and these look the better for it.
+        // Dropping a round that timed out would make the results look better than they are.
         this.#breaches.push(`${kind} of ${leader.id}: ${error instanceof Error ? error.message : String(error)}`);
         throw error;
       });
@@ -131,7 +127,7 @@ export class GapRun {
     await this.#check();
   }
 
-  /** @param before Who leads, with nobody missing. */
+  /** @param before The leader of the fully recovered cluster. */
   async #round(kind: EventKind, before: Leader): Promise<{ readonly told: GapRound; readonly leader: Leader }> {
     const { random } = this.#options;
     const load = this.#load;
@@ -161,7 +157,7 @@ export class GapRun {
     return { told, leader };
   }
 
-  /** Writes go on until nobody is missing: what the return of the member does to them is part of the gap. */
+  /** Keeps writing until all members have recovered, so that disruption by the restart counts too. */
   async #goOn(restart: () => void): Promise<{ readonly leader: Leader; readonly gap: WriteGap }> {
     await sleep(this.#options.random.below('down', 300));
     restart();
@@ -196,13 +192,13 @@ export class GapRun {
     await cluster.kill(leader, kind === 'kill' ? 'SIGKILL' : 'SIGTERM');
   }
 
-  /** So that a gap that is still open is seen in full. */
+  /** Waits for writes to resume, so that an ongoing gap is measured in full. */
   async #flowing(): Promise<void> {
     const enough = this.#load.acknowledged + 20;
     await waitFor('acknowledged writes', 30_000, async () => (this.#load.acknowledged >= enough ? true : undefined));
   }
 
-  /** Everything acknowledged is there, on every member. */
+  /** Verifies that every member has every acknowledged write. */
   async #check(): Promise<void> {
     await this.#load.pause();
     await this.#options.cluster.settled(30_000);

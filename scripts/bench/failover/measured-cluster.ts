@@ -1,6 +1,6 @@
 import type { LoadStore } from '../../../test/kit/load/load-store.ts';
 
-/** Processes on 127.0.0.1 that take writes together: ours, or another store to compare with. */
+/** A cluster on 127.0.0.1: Rollcall, or another store to compare with. */
 export interface MeasuredCluster {
   readonly name: string;
   /** Where each member serves clients. */
@@ -13,12 +13,9 @@ export interface MeasuredCluster {
   kill(id: string, signal: NodeJS.Signals): Promise<void>;
   /** Sends a signal that does not end it. */
   signal(id: string, signal: NodeJS.Signals): void;
-  /**
-   * Resolves once nobody is missing: all follow one leader, and have all that was committed when it was first asked
-   * for.
-   */
+  /** Resolves once all members follow one leader and have reached the commit index that it first reported. */
   whole(timeoutMs: number): Promise<Leader>;
-  /** Resolves once all hold the same; only sensible while nothing is written. */
+  /** Resolves once all members have the same state. Call it only after writes have stopped. */
   settled(timeoutMs: number): Promise<void>;
   /** The connections of one client. */
   store(): LoadStore;

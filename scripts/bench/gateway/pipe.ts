@@ -1,4 +1,4 @@
-// The least that a proxy can do, to compare the gateway with: a process that passes each call on to one port.
+// A minimal proxy that forwards every request to one port, as a baseline for the gateway.
 import { Agent, createServer, request } from 'node:http';
 
 const [from, to] = process.argv.slice(2).map(Number);

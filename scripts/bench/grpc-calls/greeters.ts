@@ -5,7 +5,7 @@ import { watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { type Replacement, service, serviceName } from './service.ts';
 
-/** How long an answer takes, so that calls are under way when something happens. */
+/** Delays responses, so that calls are in flight during each event. */
 const answerMs = 5;
 
 const drainMsMax = 10_000;

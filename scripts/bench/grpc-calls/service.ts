@@ -1,11 +1,11 @@
-// What the processes of bench-grpc-calls say to each other.
+// Messages between the processes of the grpc-calls benchmark.
 
-/** In the registry. */
+/** The service's name in the registry. */
 export const serviceName = 'greeter';
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** Of gRPC. */
+/** The gRPC service definition. */
 export const service = {
   hello: {
     path: '/bench.Greeter/Hello',
@@ -18,7 +18,7 @@ export const service = {
   },
 } as const;
 
-/** To the servers of a process: each is replaced by a new one, one after the other, within so much time. */
+/** Tells a process to replace its servers one by one within the given time. */
 export interface Replacement {
   readonly withinMs: number;
 }
@@ -29,7 +29,7 @@ export interface Failure {
   readonly message: string;
 }
 
-/** Of the calls that have ended since the last report. */
+/** Summarizes the calls completed since the last report. */
 export interface CallReport {
   readonly calls: number;
   readonly slowestMs: number;

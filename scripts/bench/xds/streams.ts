@@ -9,7 +9,7 @@ setPriority(19);
 const [address = '', count = ''] = process.argv.slice(2);
 const path = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
 const writer = new WireWriter();
-/** Of each stream: the last revision that it has received, and when, Unix ms. */
+/** The last revision that each stream received, and when (Unix ms). */
 const heard = Array.from({ length: Number(count) }, () => ({ revision: 0, atMs: 0 }));
 let responses = 0;
 
@@ -28,7 +28,7 @@ for (const own of heard) {
   stream.write(request(''));
   stream.on('data', (bytes: Buffer) => {
     unread = Buffer.concat([unread, bytes]);
-    // One response is under way at a time.
+    // At most one response is in flight.
     if (unread.length < 5 || unread.length < 5 + unread.readUInt32BE(1)) return;
     const response = unread.subarray(5);
     unread = Buffer.alloc(0);
@@ -38,7 +38,7 @@ for (const own of heard) {
   });
 }
 
-// Says when the last stream had the revision that is asked for.
+// Reports when the slowest stream received the requested revision.
 process.on('message', (revision: number) => {
   const timer = setInterval(() => {
     if (heard.some((each) => each.revision < revision)) return;

@@ -13,7 +13,7 @@ export const publicFiles: readonly string[] = [
   'instance',
 ].map((name) => `proto/rollcall/v1/${name}.proto`);
 
-/** What the proto files say, in the order in which they say it. Comments are '' where there are none. */
+/** The proto definitions in source order. A missing comment is ''. */
 export interface Interface {
   readonly files: readonly string[];
   readonly services: readonly ServiceText[];
@@ -55,7 +55,7 @@ export interface FieldText {
   /** `uint64`, or the simple name of a type of the interface. */
   readonly type: string;
   readonly label: 'single' | 'optional' | 'repeated' | 'map';
-  /** Of a map. */
+  /** Set only for map fields. */
   readonly keyType: string;
   /** Name of the oneof that it is in, or ''. */
   readonly choice: string;
@@ -114,7 +114,7 @@ function serviceText(service: protobuf.Service): ServiceText {
 }
 
 function messageText(type: protobuf.Type): MessageText {
-  // An `optional` field stands alone in a oneof of the compiler's own making.
+  // The compiler wraps each `optional` field in a synthetic oneof.
   const choices = type.oneofsArray.filter((oneof) => !oneof.isProto3Optional);
   return {
     kind: 'message',

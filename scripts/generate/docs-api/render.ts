@@ -168,7 +168,7 @@ function plain(text: string): string {
   });
 }
 
-/** As the sites that show Markdown make them of headings. */
+/** Derives a heading's anchor as Markdown renderers do. */
 function anchorOf(title: string): string {
   return title
     .toLowerCase()

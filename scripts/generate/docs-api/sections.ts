@@ -1,6 +1,6 @@
 import type { Interface, MethodText, TypeText } from './interface.ts';
 
-/** Which types stand below which method: those that no other method needs. The rest is shared. */
+/** A type used by only one method is listed under that method. All other types are shared. */
 export interface Sections {
   readonly ofMethod: ReadonlyMap<string, readonly TypeText[]>;
   readonly shared: readonly TypeText[];

@@ -7,10 +7,10 @@ const { KeepAliveRequest, KeepAliveResponse, KeepAliveStatus } = rollcall.v1;
 export interface KeptLease {
   readonly leaseId: number;
   readonly instance: string;
-  /** When the last acknowledged sign of life was sent, and when its acknowledgement came. */
+  /** When the last acknowledged renewal was sent, and when it was acknowledged. */
   sentMs: number;
   acknowledgedMs: number;
-  /** From here on nothing is sent for it; Infinity while it is kept. */
+  /** When renewals stopped, or Infinity if they continue. */
   leftMs: number;
 }
 
@@ -19,14 +19,14 @@ export interface KeeperOptions {
   readonly first: number;
   readonly everyMs: number;
   readonly leases: readonly KeptLease[];
-  /** A lease that is kept is said to be gone. */
+  /** Called when a member reports that a lease still being renewed is gone. */
   readonly onGone: (lease: KeptLease) => void;
 }
 
 const answerTimeoutMs = 1_500;
 const backOffMs = 100;
 
-/** Keeps some leases alive over one stream, and goes on at the next member where that breaks or does not answer. */
+/** Renews leases over one stream, and fails over to the next member if it breaks or times out. */
 export class Keeper {
   readonly counts = { requests: 0, renewed: 0, unavailable: 0, reconnects: 0 };
   readonly #options: KeeperOptions;

@@ -22,19 +22,19 @@ export interface LeaseRunResult {
   readonly rounds: readonly string[];
   readonly breaches: readonly string[];
   readonly ended: number;
-  /** How long after the earliest moment allowed the ends were seen, ms: p50, p99, most. */
+  /** The delay from the earliest allowed expiry to the observed one: p50, p99 and maximum. */
   readonly lateMs: readonly number[];
   readonly complete: boolean;
 }
 
 const leasesPerKeeper = 1_000;
 const registering = 64;
-/** What a pause of the leader must pass for another to be elected for certain. */
+/** A leader pause long enough to guarantee an election. */
 const pauseMs = 3_000;
 
 /**
- * Leases over changes of the leader: some are left alone at set moments and must end in time, never before; the others
- * are kept and must not end at all.
+ * Tests leases across leader changes. Abandoned leases must expire on time, never early. Renewed leases must not
+ * expire.
  */
 export class LeaseRun {
   readonly #options: LeaseRunOptions;
@@ -175,7 +175,7 @@ export class LeaseRun {
     this.#options.cluster.start(leader);
   }
 
-  /** It wakes in the belief that it leads. */
+  /** The leader resumes believing that it still leads. */
   async #pause(leader: string): Promise<void> {
     const pid = this.#options.cluster.pidOf(leader);
     if (pid === undefined) throw new Error(`leader ${leader} is not there`);
@@ -203,7 +203,7 @@ export class LeaseRun {
     const earlyMs = lease.sentMs + ttlMs - nowMs;
     if (earlyMs > 0) this.#breach(lease, `ended ${earlyMs.toFixed(0)} ms early`);
     this.#lateMs.push(-earlyMs);
-    // A sign of life that was sent and not acknowledged may have been taken; each change of leader starts it anew.
+    // An unacknowledged renewal may have been accepted, and each leader change restarts the TTL.
     const changes = this.#changesMs.filter((ms) => ms > lease.sentMs && ms < nowMs).length;
     const latestMs = lease.leftMs + ttlMs * (1 + changes) + electionTimeoutMs + 2_000;
     if (nowMs > latestMs) this.#breach(lease, `ended ${(nowMs - latestMs).toFixed(0)} ms too late`);

@@ -11,8 +11,8 @@ export interface RemovalWatchOptions {
 }
 
 /**
- * Tells of every removal in a namespace when it is first seen: one watch at each member, so that a member which stands
- * still, or is not there, hides nothing. Each resumes where it was.
+ * Reports each removal in a namespace when first seen. Keeps a resumable watch on every member, so that a stalled or
+ * dead member hides nothing.
  */
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;

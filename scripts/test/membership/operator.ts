@@ -20,9 +20,9 @@ interface Member {
 }
 
 /**
- * Types what a page says, as it is written, in a directory of its own: `rollcall serve` in a terminal of its own each
- * time, everything else in one shell. Before it goes on in that shell it waits as the page asks, until all members that
- * it has started belong to the cluster and follow. Whoever makes one calls `stop`.
+ * Runs a page's commands verbatim in a separate directory: each `rollcall serve` in its own terminal, all others in one
+ * shell. As the page instructs, that shell first waits until all started members have joined and follow the leader. The
+ * caller must call `stop`.
  */
 export class Operator {
   readonly #directory: string;
@@ -30,7 +30,7 @@ export class Operator {
   readonly #status = new StatusAsker();
   #exports = '';
 
-  /** @param root Of the repository, from which the configurations come. */
+  /** @param root The repository root, which contains the configurations. */
   constructor(directory: string, root: string) {
     this.#directory = directory;
     symlinkSync(join(root, 'cluster-configs'), join(directory, 'cluster-configs'));
@@ -51,7 +51,7 @@ export class Operator {
     return this.#running.map(({ address }) => address);
   }
 
-  /** Carries out one line. Rejects where it fails, with what it said. */
+  /** Runs one command line. Rejects with its error output if it fails. */
   async type(line: string): Promise<string> {
     if (line.startsWith('rollcall serve ')) {
       this.#serve(line);
@@ -70,7 +70,7 @@ export class Operator {
     return stdout;
   }
 
-  /** Resolves with what a leader says once all members that run belong to its cluster as they were meant to. */
+  /** Resolves with the leader's status once all running members have joined as intended. */
   settled(): Promise<Status> {
     const expected = this.#running.map(({ id, isLearner }) => `${id}${isLearner ? ' learner' : ''}`).join(', ');
     return waitFor(`the members ${expected}`, joinMsMax, async () => {
@@ -82,7 +82,7 @@ export class Operator {
     });
   }
 
-  /** Resolves once all members that run have the same; only sensible while nothing is written. */
+  /** Resolves once all running members have the same state. Call it only after writes have stopped. */
   async converged(): Promise<void> {
     await waitFor('the same state on all members', joinMsMax, async () => {
       const statuses = await Promise.all(this.#running.map(({ address }) => this.#status.ask(address)));

@@ -30,7 +30,7 @@ class ShowProcess {
     }
   }
 
-  /** Of all processes that it said it had started. */
+  /** The pids of all processes that the demo reported starting. */
   get pids(): number[] {
     return [...this.output.matchAll(/\bpid (\d+)/g)].map(([, pid]) => Number(pid));
   }
@@ -90,7 +90,7 @@ describe('npm start', () => {
     expect(existsSync(join(directory, 'show.json'))).toBe(false);
   }
 
-  it('is interrupted, and then shows every step on the data of before, and leaves nothing running', async () => {
+  it('runs every step on the data of an interrupted run, and leaves nothing running', async () => {
     const first = show();
     await first.printed('registered through', 100_000);
     const started = readRunRecord(join(directory, 'show.json'))?.processes ?? [];
@@ -124,7 +124,7 @@ describe('npm start', () => {
     const run = show('--once');
     expect(await run.exitCode()).toBe(1);
     expect(run.output).toContain(
-      '✗ FAILED: Three members agree on a leader: member b has ended by itself: exit code 1',
+      '✗ FAILED: Three members agree on a leader: member b exited unexpectedly: exit code 1',
     );
     expect(run.output).toMatch(/^ {2}next: .+ start it again$/m);
     expect(run.output).toContain(`The end of ${join(directory, 'logs/b.log')}`);

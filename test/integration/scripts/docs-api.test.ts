@@ -1,5 +1,4 @@
-// The page docs/reference/api.md itself is checked by `npm run docs:api:check`; here, what its generator refuses, and
-// that a reader who follows a link arrives.
+// Tests the generator's input validation and links. `npm run docs:api:check` checks docs/reference/api.md itself.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +7,7 @@ import { type Interface, publicFiles, readInterface } from '../../../scripts/gen
 import { renderPage } from '../../../scripts/generate/docs-api/render.ts';
 import { readText, root } from '../../kit/project/project.ts';
 
-describe('the reference of the interface', () => {
+describe('the API reference', () => {
   const all = readInterface(root, publicFiles);
   const page = renderPage(all);
 
@@ -37,7 +36,7 @@ describe('the reference of the interface', () => {
     expect(rows).toHaveLength(entries.length);
   });
 
-  it('refuses a method without errors, errors without a method, and a type that no method needs', () => {
+  it('rejects a method without an entry, an entry without a method, and an unused type', () => {
     const renamed: Interface = {
       ...all,
       services: all.services.map((service) => ({
@@ -63,7 +62,7 @@ describe('the reference of the interface', () => {
   }
 });
 
-describe('a proto file as it is read', () => {
+describe('the proto reader', () => {
   let folder: string;
 
   beforeAll(() => {

@@ -17,7 +17,7 @@ function result(kind: EventKind, gaps: readonly number[], breaches: readonly str
   return { name: 'Rollcall', setup: 'calls', rounds, acknowledged: 500, breaches, seconds: 10 };
 }
 
-it('plans what is missing of each kind, mixed', () => {
+it('plans the remaining rounds, interleaving the kinds', () => {
   const wanted = { kill: 5, pause: 2, term: 1, none: 0 };
   expect(planRounds(wanted, 'Rollcall', [])).toEqual([
     'kill',
@@ -41,14 +41,14 @@ it('adds the runs of one store up', () => {
   expect(text).toContain('- Rollcall (calls): 1000 acknowledged writes in 20 s, 1 breaches\n- BREACH of Rollcall: x');
 });
 
-it('sees what was measured in another way', () => {
+it('detects results measured with a different setup', () => {
   const done = [result('kill', [1])];
   expect(resultOfOtherSetup(done, new Map([['Rollcall', 'calls']]))).toBeUndefined();
   expect(resultOfOtherSetup(done, new Map([['etcd', 'sessions']]))).toBeUndefined();
   expect(resultOfOtherSetup(done, new Map([['Rollcall', 'sessions']]))).toBe(done[0]);
 });
 
-it('keeps what earlier runs have left', () => {
+it('keeps the results of earlier runs', () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-results-'));
   try {
     const file = join(directory, 'results.json');

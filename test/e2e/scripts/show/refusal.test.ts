@@ -35,19 +35,19 @@ async function startLookalike(): Promise<number> {
   return child.pid ?? 0;
 }
 
-/** An id that was a process's and is nobody's. */
+/** Returns the pid of a process that has exited. */
 async function deadPid(): Promise<number> {
   const gone = spawn(process.execPath, ['-e', '']);
   await once(gone, 'exit');
   return gone.pid ?? 0;
 }
 
-describe('refusal', () => {
-  it('has none where all is free', async () => {
+describe('startup conflicts', () => {
+  it('reports none when all ports are free', async () => {
     expect(await refusal(home)).toBeUndefined();
   });
 
-  it('names each port that is taken, for whom, and what to do', async () => {
+  it('reports each port in use, the member that needs it, and the fix', async () => {
     const port = home.plans[1]?.peer ?? 0;
     server = createServer().listen(port, '127.0.0.1');
     await once(server, 'listening');
@@ -70,7 +70,7 @@ describe('refusal', () => {
     ]);
   });
 
-  it('says that an earlier run goes on', async () => {
+  it('reports that an earlier demo is still running', async () => {
     const pid = await startLookalike();
     writeRunRecord(home.recordFile, { pid, processes: [{ name: 'member a', pid }] });
     const lines = (await refusal(home)) ?? [];
@@ -78,7 +78,7 @@ describe('refusal', () => {
     expect(lines[1]).toContain(`kill ${pid}`);
   });
 
-  it('does not mind a record of processes that are gone, or are others by now', async (context) => {
+  it('ignores recorded pids that have exited or been reused', async (context) => {
     if (process.platform !== 'linux') context.skip('tells processes apart by /proc, which only Linux has');
     const gone = await deadPid();
     // Process 1 lives and is none of ours: the id was used again.
@@ -89,7 +89,7 @@ describe('refusal', () => {
 });
 
 describe('the record of a run', () => {
-  it('is read as written, and is none where it cannot be read', () => {
+  it('round-trips, and is undefined when unreadable', () => {
     const record = { pid: 1, processes: [{ name: 'member a', pid: 2 }] };
     writeRunRecord(home.recordFile, record);
     expect(readRunRecord(home.recordFile)).toEqual(record);

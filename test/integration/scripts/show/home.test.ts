@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('defaultHome', () => {
-  it('takes the configurations that are shipped, with the ports that are documented', () => {
+  it('uses the shipped configurations and the documented ports', () => {
     const { plans } = defaultHome();
     expect(plans.map(({ id, client, peer, http, web }) => [id, client, peer, http, web])).toEqual([
       ['a', 7410, 7411, 7412, 7413],
@@ -39,7 +39,7 @@ describe('homeAt', () => {
     }
   });
 
-  it('draws the ports once, and makes the rest anew', async () => {
+  it('chooses the ports once and regenerates everything else', async () => {
     const first = await homeAt(directory);
     const file = join(directory, 'a.yaml');
     const text = readFileSync(file, 'utf8');
@@ -48,7 +48,7 @@ describe('homeAt', () => {
     expect(readFileSync(file, 'utf8')).toBe(text);
   });
 
-  it('goes on with copies without listen.web', async () => {
+  it('accepts existing copies without listen.web', async () => {
     await homeAt(directory);
     for (const id of ['a', 'b', 'c']) {
       const file = join(directory, `${id}.yaml`);
@@ -59,7 +59,7 @@ describe('homeAt', () => {
     expect((await loadConfig('a.yaml', workingDirectory)).listen.web).toBe('');
   });
 
-  it('refuses a configuration that listens elsewhere', async () => {
+  it('rejects a configuration that does not listen on loopback', async () => {
     const { plans } = await homeAt(directory);
     const [{ client, configuration = '' } = { client: 0 }] = plans;
     const text = readFileSync(configuration, 'utf8');
@@ -69,7 +69,7 @@ describe('homeAt', () => {
 });
 
 describe('rotateLogs', () => {
-  it('keeps one log of before a member', async () => {
+  it('keeps one previous log per member', async () => {
     const home = await homeAt(directory);
     mkdirSync(home.logDirectory);
     for (const run of ['first', 'second']) {

@@ -3,14 +3,14 @@ import { FleetProcess } from '../../../../scripts/demo/fleet-process.ts';
 import { busyText, nextText } from '../../../../scripts/demo/machine.ts';
 import { FakeMember, until, v1 } from '../../../kit/doubles/fake-member.ts';
 
-it('says that the machine is busy where many threads wait for a core, and what to do', () => {
+it('reports a busy machine when the load is high, with advice', () => {
   expect([busyText(1, 2), busyText(4, 2), busyText(9, 16)]).toEqual([undefined, undefined, undefined]);
   expect(busyText(10.24, 2)).toBe('the machine is busy (load 10.2 on 2 cores)');
   expect(nextText(busyText(10.24, 2))).toMatch(/^next: the machine is busy .+; end other work on it, then start it/);
-  expect(nextText(undefined)).toMatch(/^next: see why at the ends of the logs/);
+  expect(nextText(undefined)).toMatch(/^next: look for the cause in the logs/);
 });
 
-it('lets a process of the fleet wait for members that take long', async () => {
+it('a fleet process waits for slow members', async () => {
   let startMs: number | undefined;
   const member = await FakeMember.start({
     unary: () => {
