@@ -3,10 +3,10 @@ import { readText } from '../../kit/project/project.ts';
 import { blocksOf, inlineCommandsOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
 import { Reader } from '../../kit/support/docs/reader.ts';
 
-/** What is not run as it stands: how a block or a command begins, and why. */
+/** Maps the prefix of each skipped block or command to the reason for skipping it. */
 export type NotRun = Readonly<Record<string, string>>;
 
-/** Where a page begins with a member that its text tells to start. */
+/** The first step for pages whose prose tells the reader to start a member. */
 const dev = { command: 'rollcall dev', output: ['clients (gRPC)   127.0.0.1:7400', '...'] };
 
 function isLeftOut(text: string, notRun: NotRun): boolean {
@@ -36,9 +36,9 @@ export async function expectPageWorks(path: string, notRun: NotRun, program?: st
 
 /** Adds the tests of these pages. */
 export function followPages(pages: readonly string[], notRun: NotRun): void {
-  it.concurrent.each(pages)('%s works as it stands', (path) => expectPageWorks(path, notRun));
+  it.concurrent.each(pages)('%s works as written', (path) => expectPageWorks(path, notRun));
 
-  it('leaves out only what it gives a reason for', () => {
+  it('has a reason for every skipped command', () => {
     const texts = pages.map(readText);
     const blocks = texts.flatMap(blocksOf).map(({ text }) => text);
     const commands = texts.flatMap(inlineCommandsOf);

@@ -73,13 +73,13 @@ it.concurrent('the pages that expect a cluster work with one', async () => {
   }
 });
 
-it('every page with a block is followed, and no block is hidden by indentation', () => {
+it('every page with a code block is tested, and no block is hidden by indentation', () => {
   const withBlocks = allPages.filter((path) => readText(path).includes('```'));
   expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, followedElsewhere]));
   expect(allPages.filter((path) => /^ +```/m.test(readText(path)))).toEqual([]);
 });
 
-it('a member accepts each part of a configuration that the pages show', () => {
+it('a member accepts every configuration snippet in the pages', () => {
   const whole = parse(readText('cluster-configs/single.yaml')) as object;
   const parts = allPages
     .flatMap((path) => blocksOf(readText(path)))

@@ -35,7 +35,7 @@ followPages(pages, {
   'node caller.js': 'needs those packages; test/release/examples/mesh.test.ts runs it',
 });
 
-it.concurrent('jq finds in the JSON what the reference asks for', async (context) => {
+it.concurrent('the jq examples in the JSON reference work', async (context) => {
   if (!isInstalled('jq')) context.skip('needs jq');
   const [discover = '', watch = '', ...further] = commandsOf(
     blockStarting('docs/reference/json.md', 'rollcall discover'),

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { readText } from '../../kit/project/project.ts';
 
-it('the `reload.sh` of the README gives nginx what can be called, and keeps its list if there is nothing', () => {
+it('`reload.sh` in the README gives nginx the available instances, and keeps the old list if there are none', () => {
   const [, script = ''] = must(/^```\n(#!\/bin\/sh\n.*?)^```$/ms.exec(readText('README.md')), 'a script in README.md');
   const cwd = mkdtempSync(join(tmpdir(), 'rollcall-recipe-'));
   /** Runs it with a `rollcall` that answers like `rollcall resolve`. */

@@ -54,14 +54,14 @@ function planned(count: number): string[] {
   });
 }
 
-describe('what is sent', () => {
-  it('is the same again for the same seed', () => {
+describe('the fuzzer input', () => {
+  it('is deterministic for a seed', () => {
     const cases = planned(300);
     expect(planned(300)).toEqual(cases);
     expect(new Set(cases).size).toBeGreaterThan(250);
   });
 
-  it('covers every method that a member serves, by the corpus too', () => {
+  it('has corpus entries for every method', () => {
     const { own } = new FuzzWorld([], corpus).methods;
     const names = own.map(({ name }) => name);
     const entriesOf = (name: string): number => corpus.filter(({ method }) => method === name).length;
@@ -71,25 +71,25 @@ describe('what is sent', () => {
 });
 
 describe('a member', () => {
-  it('answers every request of the corpus with a type', async () => {
+  it('returns a typed response to every corpus request', async () => {
     await run.runCorpus();
     expect(breaches).toEqual([]);
     expect(run.cases).toBe(corpus.length);
   });
 
-  it('answers two thousand more, and misuse of gRPC and HTTP/2 between them', async () => {
+  it('handles 2,000 random requests, including gRPC and HTTP/2 protocol violations', async () => {
     const before = run.requests;
     await run.runUntil(before + 2_000);
     expect(breaches).toEqual([]);
     expect(run.lostConnections).toBe(0);
-    // All of it was met: what is taken, what is refused, and what breaks the protocol.
+    // The run covered accepted requests, rejected requests and protocol violations.
     const answers = new Set(run.byMethod.rows().flatMap(({ columns }) => columns.map(([name]) => name)));
     for (const answer of ['OK', 'INVALID_ARGUMENT INVALID_FIELD', 'INVALID_ARGUMENT MALFORMED_MESSAGE']) {
       expect(answers).toContain(answer);
     }
   });
 
-  it('holds nothing of them, says nothing bad in its log, and still runs', async () => {
+  it('leaks nothing, logs no errors and keeps running', async () => {
     run.close();
     const { id, http } = must(cluster.members[0], 'the member');
     await waitFor('all streams to have ended', 50_000, async () => {

@@ -3,16 +3,16 @@ import { waitFor } from '../processes/process-cluster.ts';
 import type { Place } from './places/place.ts';
 import type { StateReport } from './verdict/run-record.ts';
 
-/** A member that has just started beside busy ones may take so long to answer. */
+/** The response timeout for a member that has just started on a busy machine. */
 const busyMsMax = 5_000;
 
-/** What members say of themselves over their clients' port. */
+/** Reads the members' status through their client ports. */
 export class ClusterView {
   readonly #place: Place;
   readonly #asker = new StatusAsker();
-  /** Every state that any member has told. */
+  /** Every state that any member has reported. */
   readonly states: StateReport[] = [];
-  /** The highest term that any member has told. */
+  /** The highest term that any member has reported. */
   term = 0;
 
   constructor(place: Place) {
@@ -28,13 +28,13 @@ export class ClusterView {
     return status;
   }
 
-  /** Of those that answer. */
+  /** Returns the statuses of the members that respond. */
   async statuses(ids: readonly string[] = this.#place.initial, timeoutMs?: number): Promise<Map<string, Status>> {
     const all = await Promise.all(ids.map(async (id) => [id, await this.statusOf(id, timeoutMs)] as const));
     return new Map(all.filter((pair): pair is readonly [string, Status] => pair[1] !== undefined));
   }
 
-  /** Who leads by the word of a majority of the initial members; undefined where these name nobody together. */
+  /** Returns the leader that a majority of the initial members agree on, if any. */
   async leaderNow(): Promise<string | undefined> {
     const statuses = await this.statuses();
     const votes = new Map<string, number>();

@@ -13,7 +13,7 @@ import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
 
 export type InstanceView = rollcall.v1.InstanceView;
 
-/** A whole set is kept every so many revisions. */
+/** The interval between full copies of the instance set. */
 const checkpointRevisions = 500;
 
 const decodedViews = new WeakMap<Uint8Array, InstanceView>();
@@ -24,7 +24,7 @@ export function decoded(view: Uint8Array): InstanceView {
   return instance;
 }
 
-/** The simplest second version of a filter, over what protobufjs makes of an instance. */
+/** A reference implementation of filters, on instances decoded by protobufjs. */
 export function isMatched(filter: InstanceFilter, view: Uint8Array): boolean {
   const spec = must(decoded(view).spec, 'spec');
   return (
@@ -75,10 +75,7 @@ export class StateFiles {
   }
 }
 
-/**
- * The committed entries, and what they did: every event, and every so often everything that was there. Names are
- * `namespace/service/id`.
- */
+/** Records committed entries, their events and periodic checkpoints. Names are `namespace/service/id`. */
 export class ChangeModel {
   readonly bounds: StateMachineBounds;
   readonly entries: Uint8Array[] = [];

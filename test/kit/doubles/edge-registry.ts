@@ -34,7 +34,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import type { WatchSink } from '../../../src/core/watch/types.ts';
 
-/** A registry of one map, with the interface of the use cases: what stands behind the front end in its own tests. */
+/** A map-based fake of RegistryApi for front end tests. */
 export class EdgeRegistry implements RegistryApi {
   readonly #instances = new Map<string, Uint8Array>();
   readonly callers: Caller[] = [];
@@ -46,7 +46,7 @@ export class EdgeRegistry implements RegistryApi {
   discoverCalls = 0;
   /** Requests for renewals that were taken off their streams. */
   keepAlivesRead = 0;
-  /** What the next calls do before they answer. */
+  /** A hook that runs before each response. */
   before: () => Promise<void> = async () => undefined;
 
   async register(request: RegisterRequest, caller: Caller): Promise<RegisterAnswer> {
@@ -180,7 +180,7 @@ export class EdgeWatchSession implements WatchSession {
   #idleListener: () => void = () => undefined;
   closed = false;
   drains = 0;
-  /** Called when the sink takes more again. */
+  /** Called when the sink drains. */
   onDrained: () => void = () => undefined;
 
   constructor(sink: WatchSink) {

@@ -19,23 +19,23 @@ export interface Refusal {
   readonly retryAfterMs?: number;
   readonly field?: string;
   readonly facts?: Readonly<Record<string, string>>;
-  /** Of a unary call: comes so late. */
+  /** Delays the error of a unary call. */
   readonly afterMs?: number;
 }
 
-/** What a unary call is answered with; 'hang': not at all. */
+/** The response to a unary call. 'hang' never responds. */
 export type Answer = { readonly finish: () => Uint8Array } | Refusal | 'hang';
 
-/** A status without details, as from the door of a member. */
+/** A status without details, as sent when a member denies admission. */
 export interface BareStatus {
   readonly code: number;
   readonly details: string;
 }
 
 export interface Behaviour {
-  /** Why a call or a stream with this `authorization` is refused; undefined: it is not. */
+  /** Returns the rejection for this `authorization`, or undefined to accept the call or stream. */
   admit?: (authorization: string | undefined) => BareStatus | undefined;
-  /** The answer to the n-th call, n from 0. */
+  /** The response to the n-th call, n from 0. */
   unary?: (method: MethodName, request: Buffer, n: number) => Answer;
   watch?: (stream: Stream, member: FakeMember) => void;
   keepAlive?: (stream: Stream, member: FakeMember) => void;
@@ -55,7 +55,7 @@ interface Listener {
   kill(): void;
 }
 
-/** The wire protocol of a member with scripted answers: what a client meets at its edge. */
+/** Speaks a member's wire protocol with scripted responses, for client tests. */
 export class FakeMember {
   readonly seen: SeenCall[] = [];
   streams = 0;
@@ -165,7 +165,7 @@ export function statusOf({ reason, retryAfterMs, field, facts }: Refusal): {
   });
   const details = [
     detail('ErrorInfo', google.rpc.ErrorInfo.encode({ reason, domain: 'rollcall', metadata: facts ?? {} }).finish()),
-    // What this version does not know must not matter.
+    // Clients must ignore unknown details.
     detail('DebugInfo', Buffer.from('0a00', 'hex')),
   ];
   if (retryAfterMs !== undefined) {

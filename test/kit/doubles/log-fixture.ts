@@ -13,7 +13,7 @@ export interface OpenLog {
   readonly log: SegmentedLog;
   readonly recovered: RecoveredLog;
   readonly clock: ManualClock;
-  /** What onFailure was told. */
+  /** The errors passed to onFailure. */
   readonly failures: Error[];
 }
 
@@ -38,7 +38,7 @@ export async function newLogDisk(bytes = segmentBytes): Promise<MemoryDisk> {
   return disk;
 }
 
-/** The damage that opening names; fails where it opens. */
+/** Returns the corruption error from opening the log. Fails if the log opens. */
 export async function damageOf(disk: Disk, options: OpenOptions = {}): Promise<StorageError> {
   const error: unknown = await openLog(disk, options).then(
     () => 'it opened',

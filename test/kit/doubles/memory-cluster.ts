@@ -21,19 +21,19 @@ import { MemoryNetwork } from '../twins/memory-network.ts';
 import { MemoryTransport } from '../twins/memory-transport.ts';
 import { behindThread } from '../twins/behind-thread.ts';
 
-/** What of a member stands still: with one thread it is always both. */
+/** Which side of a member to freeze. A single-threaded member always freezes both. */
 export type Side = 'both' | 'serving' | 'consensus';
 
-/** One member's lives: its disk outlasts them. */
+/** A member across restarts, with its persistent disk. */
 export interface MemoryMember {
   readonly id: string;
-  /** Of the build that its next life runs. */
+  /** The feature levels of the build used at the next start. */
   levels: LevelRange;
   disk: MemoryDisk;
   engine: MemoryStateEngine;
   replica: MemberReplica | undefined;
   transport: MemoryTransport | undefined;
-  /** Of the serving side, and of the consensus side; the same where both are on one thread. */
+  /** The clocks of the serving and consensus sides, which are identical with one thread. */
   clock: LifeClock | undefined;
   consensusClock: LifeClock | undefined;
   readonly events: ReplicaEvent[];
@@ -48,21 +48,21 @@ export interface MemoryClusterOptions {
   readonly logKeepBytes?: number;
   readonly stateBytesMax?: number;
   readonly segmentBytes?: number;
-  /** What the files of a member may have together, asked each time. Default: no bound. */
+  /** Returns a member's current disk capacity. Default: unlimited. */
   readonly diskBytes?: (id: string) => number;
   readonly createState?: (id: string) => Registry;
-  /** Of the configuration with which a member starts. */
+  /** The `skipEntries` setting with which a member starts. */
   readonly skipEntries?: (id: string) => readonly EntryName[];
   readonly duties?: (parts: DutyParts, id: string) => readonly Duty[];
   /** Feature levels of the build that all members begin with. Default: those of this version. */
   readonly levels?: LevelRange;
-  /** Each member's two sides on what stands for two threads. Default: one thread. */
+  /** Runs each member's two sides on two simulated threads. Default: one thread. */
   readonly twoThreads?: boolean;
   /** Members that have lost their directories join again. */
   readonly rejoins?: boolean;
 }
 
-/** How an empty member comes in. */
+/** Options for joining an empty member. */
 interface JoiningMember {
   readonly learner?: boolean;
   readonly sponsor?: string;
@@ -71,7 +71,7 @@ interface JoiningMember {
 
 const stepMs = 5;
 
-/** A cluster of real replicas on twins in memory: one clock, one network, a disk each. Nothing moves but by `run`. */
+/** Real replicas on in-memory fakes: one clock, one network and a disk each. Time advances only through `run`. */
 export class MemoryCluster {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork({ clock: this.clock, delayMs: () => 1 });
@@ -108,7 +108,7 @@ export class MemoryCluster {
     life.clock = this.member(id).clock;
   }
 
-  /** Asks as `rollcall serve` does, for as long as that life of the member lasts. */
+  /** Sends join requests as `rollcall serve` does, until the member stops. */
   #asker(id: string, life: { clock?: LifeClock | undefined }, options: JoiningMember): JoinOptions['ask'] {
     return async (peerAddress: string): Promise<RecordedMembership> => {
       for (;;) {
@@ -118,7 +118,7 @@ export class MemoryCluster {
           const order = { kind: 'add', peerAddress, autoPromote: options.learner !== true } as const;
           return await this.replica(sponsor).admin.changeMembership(order, false);
         } catch (error) {
-          // Of a life that is over nobody waits for an answer.
+          // A stopped member no longer waits for the response.
           const { clock, replica } = this.member(id);
           if (replica === undefined || (life.clock !== undefined && clock !== life.clock))
             return new Promise(() => undefined);
@@ -197,7 +197,7 @@ export class MemoryCluster {
     for (const { id } of this.members) await this.start(id);
   }
 
-  /** Ends a member without a word; what was not synced is lost or not, at random. */
+  /** Simulates a power loss. Unsynced data survives at random. */
   crash(id: string): void {
     const member = this.member(id);
     member.clock?.end();
@@ -208,7 +208,7 @@ export class MemoryCluster {
     member.engine = member.engine.restarted(member.disk, this.random);
   }
 
-  /** Ends a member's process without a word; the machine stays up, so the next life finds all that was written. */
+  /** Kills a member's process. The machine stays up, so all written data survives. */
   kill(id: string): void {
     const member = this.member(id);
     member.clock?.end();
@@ -219,14 +219,14 @@ export class MemoryCluster {
     member.engine = member.engine.restarted(member.disk);
   }
 
-  /** Its directory is emptied; it must not run. */
+  /** Empties the directory of a stopped member. */
   wipe(id: string): void {
     const member = this.member(id);
     member.disk = new MemoryDisk();
     member.engine = new MemoryStateEngine({ disk: member.disk, clock: this.clock, crashable: true });
   }
 
-  /** The next write to the log of this member waits until what is returned is called. */
+  /** Blocks the member's next log write until the returned function is called. */
   async holdLog(id: string): Promise<() => void> {
     const { disk } = this.member(id);
     const segments = (await disk.list('log')).filter((name) => name.endsWith('.seg'));
@@ -237,10 +237,7 @@ export class MemoryCluster {
     };
   }
 
-  /**
-   * The process, or one of its two threads, stands still: neither timers nor what comes over the network, or from the
-   * other thread, gets through.
-   */
+  /** Freezes the process or one thread: it receives no timers, packets or messages from the other thread. */
   freeze(id: string, side: Side = 'both'): void {
     const { clock, consensusClock } = this.member(id);
     if (side !== 'consensus') clock?.freeze();
@@ -249,7 +246,7 @@ export class MemoryCluster {
     for (const other of this.members) if (other.id !== id) this.network.cut(other.id, id);
   }
 
-  /** It goes on: with the timers that are due, then with what lies in its sockets, then with what waits for a turn. */
+  /** Resumes a member: due timers run first, then socket input, then next-turn callbacks. */
   thaw(id: string): void {
     for (const other of this.members) if (other.id !== id) this.network.heal(other.id, id);
     this.member(id).consensusClock?.thaw();
@@ -358,7 +355,7 @@ export class MemoryCluster {
   }
 }
 
-/** The clock of one life of a member: after its end nothing that it asked for comes any more. */
+/** The clock of one member process. No callback fires after that process ends. */
 class LifeClock implements Clock {
   readonly #clock: Clock;
   #ended = false;

@@ -14,8 +14,8 @@ const program = `
 `;
 
 /**
- * A port of this machine whose program never runs again. The kernel takes two connections in its place, on which nobody
- * ever speaks; whatever comes then is dropped without a word, as by a machine without power.
+ * A local port whose process is blocked forever. The kernel accepts two connections, which stay silent, and drops later
+ * ones as a powered-off machine would.
  */
 export class QuietPort {
   readonly address: string;
@@ -29,7 +29,7 @@ export class QuietPort {
     this.#halted = halted;
   }
 
-  /** Takes connections and says nothing. */
+  /** Accepts connections but never responds. */
   static async mute(): Promise<QuietPort> {
     const halted = new Int32Array(new SharedArrayBuffer(4));
     const worker = new Worker(program, { eval: true, workerData: halted });
@@ -40,7 +40,7 @@ export class QuietPort {
     return new QuietPort(port, worker, halted);
   }
 
-  /** Drops all that comes. */
+  /** Drops all connection attempts. */
   static async off(): Promise<QuietPort> {
     const port = await QuietPort.mute();
     await Promise.all([port.#take(), port.#take()]);

@@ -9,7 +9,7 @@ interface OpenWatch {
   readonly send: (response: Response) => void;
 }
 
-/** A member that knows instances and tells them to watches, as a client sees it. It forgets nothing when it is gone. */
+/** A fake member that serves instances to watches. Its state survives an outage. */
 export class RegistryDouble {
   readonly #instances = new Map<string, Spec>();
   readonly #watches = new Set<OpenWatch>();

@@ -20,10 +20,7 @@ export const noSessions: SessionOpener = {
 
 export const clusterOfDouble = '0123456789abcdef0123456789abcdef';
 
-/**
- * The edge of the replica without a cluster behind it: a real state to which commands are applied at once. Barriers and
- * waits can be held and failed by the test.
- */
+/** A fake replica that applies commands directly to a real state. Tests can block or fail its barriers and waits. */
 export class ReplicaDouble implements Replica {
   readonly memberId = 'a';
   clusterId = clusterOfDouble;
@@ -33,15 +30,15 @@ export class ReplicaDouble implements Replica {
   readonly hub: WatchHub;
   readonly admin = new ScriptedAdmin();
   readonly commands: Command[] = [];
-  /** With each command: until when its caller waits. */
+  /** The caller's deadline for each command. */
   readonly deadlines: (number | undefined)[] = [];
   readonly waits: number[] = [];
   readonly questions = new Questions();
   barriers = 0;
   stateAgeMs = 12;
-  /** What every call is refused with. */
+  /** If set, every call rejects with this error. */
   refusal: RollcallError | undefined;
-  /** What the status says in place of what stands below. */
+  /** Overrides for the default status. */
   reported: Partial<ReplicaStatus> = {};
   /** Barriers wait until the test lets them go. */
   held: (() => void)[] | undefined;
@@ -125,7 +122,7 @@ export class ReplicaDouble implements Replica {
     return () => undefined;
   }
 
-  /** Lets all barriers go that wait. */
+  /** Releases all waiting barriers. */
   release(): void {
     assert(this.held !== undefined, 'no barrier is held');
     const held = this.held.splice(0);

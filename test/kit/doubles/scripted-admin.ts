@@ -18,17 +18,17 @@ export interface SeenOrder {
   readonly force: boolean;
 }
 
-/** The edge of the cluster's own orders: each is carried out at once on a plain list, unless the test refuses it. */
+/** A fake ClusterAdmin that applies each operation directly to a list, unless the test rejects it. */
 export class ScriptedAdmin implements ClusterAdmin {
   readonly orders: SeenOrder[] = [];
-  /** Of each order that named one. */
+  /** The cause of each operation that gave one. */
   readonly causes: MembershipCause[] = [];
   readonly transfers: string[] = [];
-  /** What the next orders are refused with, one each. */
+  /** Errors for the next operations, one each. */
   readonly refusals: RollcallError[] = [];
-  /** What the membership itself is refused with. */
+  /** If set, reading the membership fails with this error. */
   unreadable: RollcallError | undefined;
-  /** Who answers at an address that is added. */
+  /** The member waiting to be added at each address. */
   readonly waiting = new Map<string, string>();
   leader = 'a';
   current: RecordedMembership = {

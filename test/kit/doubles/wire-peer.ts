@@ -18,7 +18,7 @@ export interface SeenFrame {
   readonly flags: number;
   readonly id: number;
   readonly payload: Buffer;
-  /** Of a header block that ends with this frame. */
+  /** Set if this frame ends a header block. */
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
 
@@ -51,8 +51,8 @@ export const openOf = (id: number, ...block: Parameters<typeof blockOf>): Buffer
   frameOf(frameTypes.headers, frameFlags.endHeaders, id, blockOf(...block));
 
 /**
- * A server of `src/frontends/grpc/wire` with one connection in memory, on virtual time. `Echo` and `EchoAll` answer each message
- * with itself; the test itself serves `Hold`.
+ * A `src/frontends/grpc/wire` server with one in-memory connection, on virtual time. `Echo` and `EchoAll` echo each
+ * message; the test handles `Hold`.
  */
 export class WirePeer extends EventEmitter implements WireSocket {
   readonly clock = new ManualClock();
@@ -116,7 +116,7 @@ export class WirePeer extends EventEmitter implements WireSocket {
     this.emit('drain');
   }
 
-  /** As one read of the server. Resolves when the server has done what it can. */
+  /** Delivers the parts in a single read. Resolves when the server is idle. */
   send(...parts: readonly Buffer[]): Promise<void> {
     if (!this.isDestroyed) this.emit('data', Buffer.concat(parts));
     return this.pass(0);

@@ -1,4 +1,4 @@
-// Calls that are right as gRPC, and wrong in what they say.
+// Calls with valid gRPC framing and invalid content.
 import { status } from '@grpc/grpc-js';
 import type { CaseKind, CorpusEntry, FuzzCase, World } from './cases.ts';
 import { streamMethods, targetOf, unaryMethods } from './cases.ts';
@@ -82,14 +82,14 @@ function hugeBytes(type: FuzzMethod['request'], draw: Draw): Buffer {
 function corpusCase(world: World, draw: Draw): FuzzCase {
   const entry = draw.pick(world.corpus);
   const method = methodNamed(world.methods.drawn, entry.method);
-  // As it is: changed it might be right.
+  // Send it unchanged: a mutation might make it valid.
   if (method === undefined) return corpusEntryCase(world, draw, entry);
   const messages = entry.messages.map((bytes) => mutateBytes(bytes, draw));
   if (!isStream(method)) return unaryCase(world, draw, method, messages[0] ?? Buffer.alloc(0));
   return streamOf(world, draw, method, messages);
 }
 
-/** Of Registry, if several services have one of this name. */
+/** Prefers Registry's method if several services have this name. */
 function methodNamed(methods: readonly FuzzMethod[], wanted: string): FuzzMethod | undefined {
   const named = methods.filter(({ name }) => name === wanted);
   return named.find(({ service }) => service === 'rollcall.v1.Registry') ?? named[0];
@@ -137,7 +137,7 @@ function streamOf(world: World, draw: Draw, method: FuzzMethod, wanted: readonly
   };
 }
 
-/** Messages need not come one a piece: as one, or cut anywhere. */
+/** Chunks need not match messages: joins them, or splits them anywhere. */
 function chunksOf(messages: readonly Uint8Array[], draw: Draw): Uint8Array[] {
   const frames = messages.map((bytes) => framed(bytes));
   if (!draw.onceIn(4)) return frames;

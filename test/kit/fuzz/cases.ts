@@ -10,7 +10,7 @@ export interface Target {
   readonly http: number;
 }
 
-/** A request that is kept because it once mattered, or because it stands at an edge. */
+/** A saved regression case or edge case. */
 export interface CorpusEntry {
   readonly name: string;
   /** As in the proto file. */
@@ -19,20 +19,20 @@ export interface CorpusEntry {
   readonly messages: readonly Uint8Array[];
 }
 
-/** What cases are sent to. */
+/** The members under test. */
 export interface World {
   readonly targets: readonly Target[];
   readonly methods: FuzzMethods;
   readonly corpus: readonly CorpusEntry[];
   /** Kept connections: every call on them ends with a status. */
   kept(target: Target): FuzzConnection;
-  /** Kept connections for calls that may be left. */
+  /** Persistent connections for calls that may be abandoned. */
   left(target: Target): FuzzConnection;
   /** Kept connections to the peer port. */
   peer(target: Target): FuzzConnection;
 }
 
-/** One case, made of the draws of its number; `run` sends it. */
+/** A case generated from its number. `run` sends it. */
 export interface FuzzCase {
   readonly kind: string;
   readonly method: string;

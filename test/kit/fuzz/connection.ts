@@ -11,7 +11,7 @@ export type Outcome =
       readonly details: Buffer | undefined;
       readonly messages: readonly Buffer[];
     }
-  /** An answer, or the end of one, that is no gRPC. */
+  /** A response or trailer that is not valid gRPC. */
   | { readonly kind: 'untyped'; readonly what: string }
   | { readonly kind: 'reset'; readonly code: number }
   | { readonly kind: 'connection'; readonly what: string }
@@ -25,16 +25,16 @@ export interface CallOptions {
   readonly chunks: readonly Uint8Array[];
   /** `open`: this side stays open until the answer ends, or until it is left. */
   readonly end: 'close' | 'open' | 'reset';
-  /** Leave by a reset once nothing has come for so long: a stream that need not end by itself. */
+  /** Resets the stream after this idle time, for streams that may never end. */
   readonly leaveAfterMs?: number;
   readonly timeoutMs?: number;
   readonly rstCode?: number;
 }
 
 const timeoutMsDefault = 20_000;
-/** A client that is to leave once it hears nothing more leaves by then in any case. */
+/** The overall deadline for a call that waits for its stream to go idle. */
 const leaveLatestMs = 5_000;
-/** An HTTP/2 answer of a member is read no further than this. */
+/** The limit on response bytes read. */
 const answerBytesMax = 64 * 1024 * 1024;
 
 export function framed(body: Uint8Array, flags: number = 0, length: number = body.length): Buffer {
@@ -72,7 +72,7 @@ export class FuzzConnection {
     return session;
   }
 
-  /** Takes no more calls; closes once those under way have ended. */
+  /** Stops accepting calls, and closes once in-flight calls finish. */
   retire(onClosed: () => void): void {
     const session = this.#session;
     this.#session = undefined;
@@ -198,7 +198,7 @@ class CallRun {
     };
   }
 
-  /** The whole messages of the answer; undefined where the bytes are not made of such. */
+  /** Splits the response into messages. Returns undefined if the framing is invalid. */
   #messages(): Buffer[] | undefined {
     const bytes = Buffer.concat(this.#chunks);
     const messages: Buffer[] = [];

@@ -13,7 +13,7 @@ export interface FuzzRunOptions {
   readonly seed: number;
   /** Cases that run at once. */
   readonly lanes: number;
-  /** Of calls alone, or with those that break gRPC and HTTP/2. */
+  /** 'all' includes gRPC and HTTP/2 protocol violations. */
   readonly kinds: 'calls' | 'all';
   readonly onBreach: (text: string) => void;
 }
@@ -24,7 +24,7 @@ export const withoutChecks = 'checks:\n  enabled: false\n';
 const sentShownBytes = 400;
 const breachesMax = 50;
 
-/** Sends cases, one after the other on each lane, and judges how each ends. `close` always. */
+/** Sends cases on concurrent lanes and checks each outcome. Always call `close`. */
 export class FuzzRun {
   readonly #options: FuzzRunOptions;
   readonly #world: FuzzWorld;
@@ -44,7 +44,7 @@ export class FuzzRun {
     this.#kinds = options.kinds === 'all' ? [...callCases, ...misuseCases] : callCases;
   }
 
-  /** Numbers of the cases that have not ended: where a member ends, one of them may be why. */
+  /** The in-flight cases, which are the suspects if a member crashes. */
   get running(): readonly number[] {
     return [...this.#running.keys()];
   }
@@ -100,7 +100,7 @@ export class FuzzRun {
     this.#running.delete(number);
     this.byMethod.add(made.method, verdict.key, made.requests);
     this.byKind.add(name.startsWith('corpus:') ? 'corpus' : made.kind, verdict.key, made.requests);
-    // Of calls that a stop cuts off there is nothing to say.
+    // Ignore calls aborted by `stop`.
     if (verdict.breach === undefined || this.#stopped) return;
     this.breaches++;
     const sent = made.sent.map((bytes) => shown(bytes)).join(' ');

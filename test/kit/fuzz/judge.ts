@@ -4,7 +4,7 @@ import { reasonCodes } from '../../../src/base/errors.ts';
 import { google } from '../../../src/gen/rollcall.js';
 import type { Outcome } from './connection.ts';
 
-/** What a case may end with besides an answer of the closed list. */
+/** The outcomes allowed in addition to documented responses. */
 export interface Allowed {
   /** Statuses that grpc-js and HTTP/2 give by themselves, without details: docs/reference/errors.md names them. */
   readonly bare: readonly number[];
@@ -14,14 +14,14 @@ export interface Allowed {
   readonly left?: boolean;
 }
 
-/** Every call that is framed as gRPC has it. */
+/** Applies to calls with valid gRPC framing. */
 export const wellFramed: Allowed = { bare: [] };
-/** Also where the case breaks the framing, or asks for more than gRPC takes. */
+/** Applies to calls with invalid framing or beyond gRPC's limits. */
 export const badFraming: Allowed = {
   bare: [status.RESOURCE_EXHAUSTED, status.INTERNAL, status.UNIMPLEMENTED, status.DEADLINE_EXCEEDED, status.CANCELLED],
 };
 
-/** `key` counts the outcome; `breach` says what must not be. */
+/** `key` is the outcome's counter; `breach` describes a violation. */
 export interface Verdict {
   readonly key: string;
   readonly breach?: string;

@@ -1,4 +1,4 @@
-// What is wrong with a message: each mutation keeps most of it, so that it gets as far as its fault.
+// Message mutations. Each leaves most of the message intact, so that parsing reaches the fault.
 import type protobuf from 'protobufjs';
 import type { Draw } from './draw.ts';
 import { generateField, generateMessage } from './generate.ts';
@@ -9,7 +9,7 @@ const powers = (exponents: readonly bigint[]): bigint[] =>
   exponents.flatMap((exponent) => [2n ** exponent - 1n, 2n ** exponent, 2n ** exponent + 1n]);
 const around = (bounds: readonly number[]): number[] => bounds.flatMap((bound) => [bound - 1, bound, bound + 1]);
 
-/** Where numbers of some type, or of what a field allows, end. */
+/** Boundary values of numeric types and field limits. */
 const edges: readonly bigint[] = [
   ...around([1, 4, 16, 64, 100, 128, 256, 1_000, 65_536, 1_000_000, 86_400_000]).map(BigInt),
   ...powers([31n, 32n, 53n, 63n]),
@@ -148,7 +148,7 @@ function letters(draw: Draw): Buffer {
   return Buffer.alloc(draw.pick(lengths), draw.pick(['a', '-', '.', 'Z', 'é']));
 }
 
-/** Of a oneof perhaps, of which another field is there already. */
+/** Generates an extra field, possibly in a oneof that is already set. */
 function anotherField(type: protobuf.Type, draw: Draw): Piece[] {
   return type.fieldsArray.length === 0 ? unknownPieces(draw) : generateField(draw.pick(type.fieldsArray), draw);
 }
@@ -161,7 +161,7 @@ function repeated(piece: Piece, draw: Draw): Piece[] {
   return Array.from({ length: count }, (_, i) => (numbered ? bytesPiece(piece.number, `n-${i}`) : piece));
 }
 
-/** The message in itself in itself, as deep as a reader without a bound would follow. */
+/** Nests the message in itself, to test the decoder's depth limit. */
 function nested(piece: Piece, draw: Draw): Piece[] {
   const tag = varint(BigInt(draw.pick([1, piece.number])) * 8n + 2n);
   const parts: Uint8Array[] = [encodePieces([piece]).subarray(0, 100)];
@@ -179,7 +179,7 @@ function withLengthError(body: Body, draw: Draw): Body {
   return body.kind === 'bytes' || body.kind === 'message' ? { ...body, lengthError } : body;
 }
 
-/** Bytes with a few changed, cut off, repeated or followed by more: what no structure tells. */
+/** Changes, truncates, repeats or appends bytes, regardless of structure. */
 export function mutateBytes(bytes: Uint8Array, draw: Draw): Buffer {
   let mutated = Buffer.from(bytes);
   for (let changes = draw.below(4); changes > 0 && mutated.length > 0; changes--) {

@@ -7,8 +7,7 @@ const everyMs = 500;
 const seenWithinMs = 15_000;
 
 /**
- * A well-behaved client beside the fuzzed ones: it registers, finds what it registered and sees it in a watch, over and
- * over. What it cannot do is a breach.
+ * A well-behaved client that repeatedly registers, discovers and watches during fuzzing. Any failure is a violation.
  */
 export class Probe {
   readonly #client: RollcallClient;

@@ -18,8 +18,8 @@ export interface FuzzMethods {
   /** rollcall.v1: held to the closed list of reasons. */
   readonly own: readonly FuzzMethod[];
   /**
-   * Those of them that are called with whatever is drawn. What changes the members or the leader is not: a request that
-   * happens to be right would dial strangers or take the cluster apart. The corpus holds what must be refused of it.
+   * The methods that receive random requests. Membership and leadership changes are excluded: an accidentally valid
+   * request would dial unknown hosts or break up the cluster. The corpus covers their rejections.
    */
   readonly drawn: readonly FuzzMethod[];
   /** Health and reflection. */

@@ -7,13 +7,10 @@ import { LowWater, vitalsOf } from './vitals.ts';
 const sampleMs = 2_000;
 const mib = 1024 * 1024;
 
-/**
- * What a member may hold more of after the run than in its first twentieth: the history of changes for watches (64 MiB
- * at most), and the room that collectors and allocators leave between them.
- */
+/** Allowed growth after the first 5% of the run: the watch history (at most 64 MiB), plus GC and allocator slack. */
 export const residentGrowthMax = 160 * mib;
 export const heapGrowthMax = 48 * mib;
-/** Between the sixth and seventh tenth of the run and its last two: what grows on and on grows here too. */
+/** Allowed growth from 50-70% of the run to its last 20%, which catches steady leaks. */
 export const trendGrowthMax = 32 * mib;
 const windowsCount = 10;
 
@@ -22,7 +19,7 @@ interface Sample {
   readonly vitals: Vitals;
 }
 
-/** Reads the members' vital signs through a run, and judges them at its end. */
+/** Samples the members' resource use during a run, and checks for leaks at the end. */
 export class Watchman {
   readonly #cluster: ProcessCluster;
   readonly #run: FuzzRun;

@@ -1,5 +1,5 @@
-// One connection to a server of src/frontends/grpc/wire in this process: a client that follows the rules in every way that they
-// allow, or the same with damaged bytes.
+// One connection to an in-process src/frontends/grpc/wire server. The client uses every legal protocol variation,
+// optionally with corrupt bytes.
 import { assert } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import {

@@ -19,21 +19,21 @@ export interface LoadClientOptions {
   readonly store: LoadStore;
   /** Where members serve clients now; they may come and go. */
   readonly addresses: () => readonly string[];
-  /** Number of the address to begin at. */
+  /** The index of the first address to use. */
   readonly first: number;
   /** Ids that this client keeps: beyond it the oldest is removed for each new one. */
   readonly keptMax: number;
-  /** Writes under way at once. */
+  /** The number of concurrent writes. */
   readonly lanes: number;
   /** Mean pause of a lane before each write, ms; 0 = none. */
   readonly pauseMs: number;
-  /** A write is tried for so long, ms; default 15,000. Members know a repeat for 60,000. */
+  /** How long a write is retried. Default: 15 s. Members deduplicate retries for 60 s. */
   readonly writeTimeoutMs?: number;
   readonly onAcknowledged: (nowMs: number) => void;
   readonly onBreach: (text: string) => void;
 }
 
-/** Of the first attempt; twice as much after each that was too long, or a cluster that is slow would never be heard. */
+/** The first attempt's timeout. It doubles after each timeout, so that a slow cluster can still respond. */
 const attemptTimeoutMs = 1_000;
 const writeTimeoutMsDefault = 15_000;
 /** Between two attempts. */
@@ -66,15 +66,15 @@ export class LoadClient {
   }
 
   /**
-   * Goes to its first member again: after many failures all clients would be at the same one otherwise. Like a client
-   * that minds a moment without writes it stays connected to all of them.
+   * Returns to the client's first member, because failovers would otherwise gather all clients on one. Stays connected
+   * to all members, as a latency-sensitive client would.
    */
   spread(): void {
     this.#at = this.#options.first;
     for (const address of this.#options.addresses()) this.#options.store.connect(address);
   }
 
-  /** Begins no further write; resolves once those under way have ended. */
+  /** Stops writing, and resolves once in-flight writes finish. */
   async pause(): Promise<void> {
     this.#running = false;
     await Promise.all(this.#lanes.splice(0));
@@ -88,8 +88,7 @@ export class LoadClient {
   async #lane(): Promise<void> {
     const { pauseMs } = this.#options;
     while (this.#running) {
-      // Drawn anew each time: lanes that were all answered at once, as after a moment without a leader, would else
-      // rest together, and that looks like another such moment.
+      // Without jitter, lanes released together after an election would pause together and look like another outage.
       if (pauseMs > 0) await sleep(Math.random() * 2 * pauseMs);
       if (!this.#running) return;
       const oldest = this.#kept.length >= this.#options.keptMax ? this.#kept.shift() : undefined;
@@ -117,7 +116,7 @@ export class LoadClient {
     this.known.set(nameOf(key), { state: 'absent' });
   }
 
-  /** Tries until it is answered; undefined where it is not within `writeTimeoutMs`. */
+  /** Retries until there is a response. Returns undefined after `writeTimeoutMs`. */
   async #write<T>(what: string, key: LoadKey, attempt: (how: Attempt) => Promise<T>): Promise<T | undefined> {
     this.known.set(nameOf(key), { state: 'unknown' });
     const deadlineMs = performance.now() + (this.#options.writeTimeoutMs ?? writeTimeoutMsDefault);

@@ -11,12 +11,9 @@ export interface Attempt {
   readonly isRepeat: boolean;
 }
 
-/**
- * What writing load needs of a store: ours, or another to compare with. Every method rejects with the ServiceError of
- * grpc-js.
- */
+/** The load generator's interface to Rollcall or another store. Methods reject with a grpc-js ServiceError. */
 export interface LoadStore {
-  /** A repeated write is carried out once. Where not, an old attempt may bring back what was removed. */
+  /** Whether retries are deduplicated. If not, a late attempt may restore a removed id. */
   readonly repeatsOnce: boolean;
   /** Opens the connection to a member before it is needed, again where it was lost. */
   connect(address: string): void;

@@ -9,7 +9,7 @@ export interface LoadOptions {
   readonly lanes: number;
   readonly pauseMs: number;
   readonly writeTimeoutMs?: number;
-  /** Told of every broken promise; the load goes on. */
+  /** Called for each violation. The load continues. */
   readonly onBreach: (text: string) => void;
 }
 
@@ -23,14 +23,14 @@ export interface WriteGap {
 /** Ids that each client keeps. */
 const keptMax = 150;
 
-/** Several clients that write all the time, what of it must be there, and how long nobody had a write acknowledged. */
+/** Runs continuously writing clients, verifies their acknowledged writes and measures write downtime. */
 export class Load {
   readonly #options: LoadOptions;
   readonly #clients: readonly LoadClient[];
   /** For reading only. */
   readonly #store: LoadStore;
   #acknowledged = 0;
-  /** Of the last acknowledged write; 0: there was none since the clients paused. */
+  /** The time of the last acknowledged write, or 0 if there was none since the clients paused. */
   #lastMs = 0;
   #sinceMs = 0;
   #gap: WriteGap = { gapMs: 0, fromMs: 0 };
@@ -77,7 +77,7 @@ export class Load {
     this.#store.close();
   }
 
-  /** From now on `gap` is the longest; the one that is under way counts from its beginning. */
+  /** Resets `gap`. An ongoing gap counts from its actual start. */
   beginGap(): void {
     this.#sinceMs = performance.now();
     this.#gap = { gapMs: 0, fromMs: 0 };
@@ -90,10 +90,9 @@ export class Load {
   }
 
   /**
-   * What is there, against what was acknowledged; only while nothing is written. Breaches are told. Returns the number
-   * of ids.
+   * Compares stored data with acknowledged writes and reports violations. Writes must be paused. Returns the id count.
    *
-   * @param from Whoever is asked, by name: the first linearizably, the others for what they have.
+   * @param from The members to read, by name: the first linearizably, the others with stale reads.
    */
   async check(from: ReadonlyMap<string, string>): Promise<number> {
     let consistency: 'linearizable' | 'stale' = 'linearizable';

@@ -5,7 +5,7 @@ import type { Session } from '../../../src/client/session/session-types.ts';
 import type { Added, LoadKey, LoadStore } from './load-store.ts';
 import { instanceOf, RegistryStore } from './registry-store.ts';
 
-/** The client library tries for so long, on every member, before the caller hears of it. */
+/** How long the client library retries across members before it reports a failure. */
 const writeTimeoutMs = 15_000;
 /** Longer than any member of a load is away. */
 const ttlMs = 30_000;
@@ -53,14 +53,14 @@ export class SessionStore implements LoadStore {
     this.#reads.close();
   }
 
-  /** Where it ends against our will the load must notice: nothing is restored in silence. */
+  /** Automatic restore is off, so that the load notices a lost session. */
   #open(): Session {
     this.#session ??= this.#client.openSession({ ttlMs, restore: false });
     return this.#session;
   }
 }
 
-/** As the store promises: with the error of a call. */
+/** Converts errors to the gRPC form that LoadStore requires. */
 async function asCall<T>(write: Promise<T>): Promise<T> {
   try {
     return await write;

@@ -8,7 +8,6 @@ const channel = {
   'grpc.use_local_subchannel_pool': 1,
 } as const;
 
-/** Codes behind which a call is made again. */
 export const retryable: ReadonlySet<number> = new Set([
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,

@@ -11,9 +11,9 @@ export interface MemberPlan {
   readonly client: number;
   readonly peer: number;
   readonly http: number;
-  /** Undefined: it does not listen there. */
+  /** Undefined disables the web listener. */
   readonly web?: number | undefined;
-  /** The same. */
+  /** Undefined disables the DNS listener. */
   readonly dns?: number | undefined;
   /** A configuration file that is there already; without it one is written into the cluster's directory. */
   readonly configuration?: string;
@@ -27,7 +27,7 @@ export interface ProcessClusterOptions {
   readonly extraConfiguration?: string | ReadonlyMap<string, string>;
   /** Default: the cluster's directory. */
   readonly logDirectory?: string;
-  /** Of the build that the members run, or an executable. Default: that of this checkout. */
+  /** The launcher or executable that the members run. Default: this checkout's launcher. */
   readonly launcher?: string;
   /**
    * Where the members run, and so where relative paths of their configurations begin. Default: the cluster's
@@ -39,7 +39,7 @@ export interface ProcessClusterOptions {
    * false.
    */
   readonly detached?: boolean;
-  /** Told of each member that has ended, for whatever reason. */
+  /** Called whenever a member exits. */
   readonly onExit?: (id: string, code: number | null, signal: NodeJS.Signals | null) => void;
 }
 
@@ -59,13 +59,13 @@ process.on('exit', () => {
   for (const child of living) child.kill('SIGKILL');
 });
 
-/** The member ends with this process, also where nobody came to stop it. */
+/** Kills the child when this process exits. */
 export function endsWithUs(child: ChildProcess): void {
   living.add(child);
   child.once('exit', () => living.delete(child));
 }
 
-/** Real members as processes of their own, started from `dist/`. Whoever makes one calls `stop`, also on failure. */
+/** Runs real members from `dist/` as child processes. The caller must call `stop`, even on failure. */
 export class ProcessCluster {
   readonly #members: MemberPlan[];
   readonly #options: ProcessClusterOptions;
@@ -109,7 +109,7 @@ export class ProcessCluster {
     return this.#processes.has(id);
   }
 
-  /** Starts a new member, which asks those that are there to take it in. */
+  /** Starts a new member that joins the existing cluster. */
   join(member: MemberPlan, flags: readonly string[] = []): void {
     const others = this.clientAddresses.join(',');
     this.#members.push(member);
@@ -117,16 +117,15 @@ export class ProcessCluster {
     this.start(member.id, ['--join', others, ...flags]);
   }
 
-  /** Of a member that is gone for good: nobody waits for it any more. */
+  /** Stops tracking a permanently removed member. */
   forget(id: string): void {
     this.#members.splice(this.#members.indexOf(this.#plan(id)), 1);
   }
 
   /**
-   * Starts a member; returns as soon as the process is there, before it serves.
+   * Spawns a member without waiting for it to serve.
    *
-   * @param flags Further ones of `rollcall serve`.
-   * @param nodeFlags Of Node itself.
+   * @param flags Extra flags for `rollcall serve`.
    */
   start(id: string, flags: readonly string[] = [], nodeFlags: readonly string[] = []): void {
     if (this.#processes.has(id)) throw new Error(`member ${id} runs already`);
@@ -168,7 +167,7 @@ export class ProcessCluster {
     this.#processes.get(id)?.kill(signal);
   }
 
-  /** What a member says of itself; undefined where it does not answer. */
+  /** Returns a member's status, or undefined if it does not respond. */
   statusOf(id: string, timeoutMs?: number): Promise<Status | undefined> {
     return this.#status.ask(`127.0.0.1:${this.#plan(id).client}`, timeoutMs);
   }
@@ -186,8 +185,8 @@ export class ProcessCluster {
   }
 
   /**
-   * Resolves with what the leader says once nobody is missing: every running member follows it, and has durable and
-   * applied all that was committed when it was first seen to lead.
+   * Resolves with the leader's status once every running member follows it, and has persisted and applied everything
+   * that was committed when it was first seen as leader.
    */
   whole(timeoutMs: number): Promise<Status> {
     let committed: number | undefined;
@@ -204,9 +203,9 @@ export class ProcessCluster {
   }
 
   /**
-   * Resolves once all running members have applied the same index with the same state hash, and their whole logs: what
-   * lies behind it after a restart may have been acknowledged, and is committed only by the new leader. With the
-   * statuses of that moment. Only sensible while nothing is written.
+   * Resolves with the statuses once all running members have the same applied index and state hash. They must have
+   * applied their whole logs, because after a restart only the new leader commits a possibly acknowledged tail. Call it
+   * only after writes have stopped.
    */
   converged(timeoutMs: number): Promise<Map<string, Status>> {
     return waitFor('equal applied index and state hash on all members', timeoutMs, async () => {
@@ -248,7 +247,7 @@ export class ProcessCluster {
     }
   }
 
-  /** Whom all running members name; undefined where one is silent, or they differ. */
+  /** Returns the leader that all running members report, or undefined if any is silent or disagrees. */
   #leaderOf(statuses: ReadonlyMap<string, Status>): string | undefined {
     const running = this.members.filter(({ id }) => this.isRunning(id));
     const named = new Set(running.map(({ id }) => statuses.get(id)?.leaderId ?? ''));
@@ -290,7 +289,7 @@ export class ProcessCluster {
   }
 }
 
-/** Something did not come in time: of a cluster that is to recover, that is a finding. */
+/** A wait timed out. During cluster recovery, this counts as a violation. */
 export class WaitedInVain extends Error {}
 
 /** Polls until `look` gives something. @throws WaitedInVain naming what was waited for. */

@@ -1,4 +1,4 @@
-// Calls of an HTTP interface that are kept in a file, each with what a server has answered.
+// Recorded HTTP requests and their responses.
 
 export interface Call {
   /** Method and path: `GET health/service/web`. */
@@ -9,15 +9,15 @@ export interface Call {
   readonly as?: string;
   /** Sent while this one waits for a change. */
   readonly during?: Pick<Call, 'call' | 'send'>;
-  /** What counts in the body, or in each entry of its list: `Service.ID`. Default: all of it. */
+  /** The fields to compare in the body or in each list entry, such as `Service.ID`. Default: all. */
   readonly only?: readonly string[];
 }
 
 export interface Answer {
   readonly status: number;
-  /** Of `X-Consul-Index`. */
+  /** The value of `X-Consul-Index`. */
   readonly index?: number;
-  /** Others that clients read. That the body is JSON goes without saying. */
+  /** Other headers that clients read. A JSON content type is omitted. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Undefined: it is empty. */
   readonly body?: unknown;
@@ -56,7 +56,7 @@ async function send(url: string, call: Call, named: ReadonlyMap<string, Answer>)
   const response = await fetch(`${url}/v1/${path}`, init);
   const { status } = response;
   const body = picked(bodyOf(await response.text()), call.only);
-  // A mistake has no index, and what is empty has no type: some servers name one all the same.
+  // Ignore the index of an error and the content type of an empty body, which only some servers send.
   const index = status < 400 || status === 404 ? response.headers.get('x-consul-index') : null;
   const headers = shownHeaders.flatMap((name) => {
     const value = response.headers.get(name);

@@ -1,6 +1,6 @@
 import type { Answer, RecordedCall } from './recorded-calls.ts';
 
-/** What is meant to be otherwise here. */
+/** An intentional difference from the recording. */
 export interface Wanted {
   /** Default: in all calls. */
   readonly call?: RegExp;
@@ -28,7 +28,7 @@ const names = ['CheckID', 'ServiceID', 'Key', 'ID', 'Name', 'Node'] as const;
 export class Comparison {
   readonly #wanted: readonly Wanted[];
   readonly #used = new Set<Wanted>();
-  /** Ours for each recorded one. */
+  /** Maps recorded ids to ours. */
   readonly #ids = new Map<string, string>();
   readonly #indexes = new Map<string, readonly [recorded: number, ours: number]>();
 
@@ -41,7 +41,7 @@ export class Comparison {
     return this.#wanted.filter((each) => !this.#used.has(each));
   }
 
-  /** What is otherwise, and is not wanted so. */
+  /** Returns the unintended differences. */
   differences({ answer, call }: RecordedCall, ours: Answer): readonly string[] {
     return [...this.#all(call, answer, ours)]
       .filter(({ at }) => !this.#isWanted(call, at))
@@ -49,12 +49,12 @@ export class Comparison {
   }
 
   *#all(call: string, recorded: Answer, ours: Answer): Generator<Difference, void, undefined> {
-    // Another status says it all.
+    // If the status differs, skip the other comparisons.
     if (recorded.status !== ours.status)
       return yield { at: `status ${ours.status} for ${recorded.status}`, recorded: recorded.body, ours: ours.body };
     if (!this.#growsAlike(call, recorded.index, ours.index))
       yield { at: 'index', recorded: recorded.index, ours: ours.index };
-    // Each server has words of its own for mistakes.
+    // Error texts differ between servers.
     if (recorded.status >= 400 && !isFields(recorded.body)) return;
     yield* this.#between('headers', recorded.headers ?? {}, ours.headers ?? {});
     yield* this.#between('body', recorded.body, ours.body);
@@ -89,7 +89,7 @@ export class Comparison {
     return uuid.test(ours) && (known === undefined || known === ours);
   }
 
-  /** Against the last answer to the same question. */
+  /** Compares the index with that of the previous response to the same request. */
   #growsAlike(call: string, recorded: number | undefined, ours: number | undefined): boolean {
     if (recorded === undefined || ours === undefined) return recorded === ours;
     const question = call.replace(/[?&](?:index|wait)=[^&]*/g, '');

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
 
-/** Files on disk are filled up with zeros: so many of them in a row, or more, stand as their number in brackets. */
+/** Files are zero-padded, so runs of at least this many zeros are written as a count in brackets. */
 const zerosMin = 16;
 
 function hexOf(bytes: Uint8Array): string {
@@ -23,8 +23,8 @@ function bytesOf(hex: string): Uint8Array {
 }
 
 /**
- * Holds what is written now against test/golden/`file`, and returns what stands there. A difference is a change of
- * format: members of two versions would not understand each other. `REWRITE=1` writes the file anew.
+ * Compares the output with test/golden/`file`, and returns the file's contents. A difference is a format change that
+ * breaks compatibility between versions. `REWRITE=1` regenerates the file.
  */
 export function golden(file: string, produced: ReadonlyMap<string, Uint8Array>): Map<string, Uint8Array> {
   const url = new URL(`../../golden/${file}`, import.meta.url);

@@ -6,7 +6,7 @@ import { RemoteConsensus } from '../../../src/core/replica/consensus/remote-cons
 import type { ReplicaTimes } from '../../../src/core/replica/times.ts';
 import { memoryEndpoints } from './memory-endpoint.ts';
 
-/** What a thread of its own makes of a consensus side, without the thread. */
+/** Simulates running the consensus side on a separate thread. */
 export function behindThread(local: LocalConsensus, there: Clock, here: Clock, times: ReplicaTimes): ConsensusPort {
   const [ours, theirs] = memoryEndpoints(here, there);
   const servingSilenceTicksMax = 2 * times.electionTicksMax;

@@ -7,9 +7,8 @@ type Waiting = { readonly dueMs: number; readonly callback: () => void };
 const turnsPerAdvanceMax = 1_000_000;
 
 /**
- * A clock that stands still until it is advanced; the in-memory twin of SystemClock. Timers fire in the order of their
- * times, equal ones in the order in which they were set; callbacks of `nextTurn` follow after the timers of an instant,
- * and what they ask of `nextTurn` comes one turn later.
+ * A fake SystemClock that moves only when advanced. Timers fire in time order, and ties in creation order. `nextTurn`
+ * callbacks run after the timers of an instant; nested ones run one turn later.
  */
 export class ManualClock implements Clock {
   #nowMs = 0;
@@ -86,7 +85,7 @@ export class ManualClock implements Clock {
     const next = this.#nextTimer();
     const timerIsDue = next !== undefined && next.dueMs <= endMs;
     if (this.#turn.size === 0 && !timerIsDue) return false;
-    // Whoever waits for the turn waits for no time to pass.
+    // Pending next-turn callbacks run before time advances.
     if (this.#turn.size === 0 && timerIsDue) this.#nowMs = Math.max(this.#nowMs, next.dueMs);
     for (let due = this.#nextTimer(); due !== undefined && due.dueMs <= this.#nowMs; due = this.#nextTimer()) {
       this.#timers.delete(due);

@@ -25,7 +25,7 @@ export type DiskStep = (typeof diskSteps)[number];
 /** `short`: half of the pages are written, then the write fails. `ENOSPC` and `EIO` of a `write`: none are. */
 export type DiskFault = 'EIO' | 'ENOSPC' | 'short';
 
-/** One step that is kept from happening until the test lets it. */
+/** A disk step that is blocked until the test releases it. */
 export interface Hold {
   /** Resolves when the step has come and waits. */
   readonly reached: Promise<void>;
@@ -40,18 +40,18 @@ interface Planned {
   readonly released?: Promise<void>;
 }
 
-/** Who is told of each step, and may delay it, make it fail, or end the process around it. */
+/** Hooks that observe each step, and may delay it, fail it or kill the process. */
 export interface MemoryDiskHooks {
-  /** The step is about to happen: it waits for what is returned, and fails where that says so. */
+  /** Runs before the step, which awaits the result and fails if it is a fault. */
   before?(step: DiskStep, path: string): Promise<DiskFault | undefined> | undefined;
-  /** It has happened, and its caller is told next. */
+  /** Runs after the step, before its caller resumes. */
   after?(step: DiskStep, path: string): void;
 }
 
 export interface MemoryDiskOptions {
-  /** Bytes that all files may have together, asked each time; what goes beyond fails with ENOSPC. Default: no bound. */
+  /** The total capacity, evaluated on each use. Writes beyond it fail with ENOSPC. Default: unlimited. */
   readonly capacityBytes?: number | (() => number);
-  /** Also of the disks that `kill` and `crash` give. */
+  /** Inherited by the disks that `kill` and `crash` return. */
   readonly hooks?: MemoryDiskHooks;
 }
 
@@ -125,7 +125,7 @@ export class MemoryDisk implements Disk {
     return inode.read(0, inode.sizeBytes);
   }
 
-  /** What no loss of power can take of a file, as long as its name is kept; undefined where there is no such file. */
+  /** Returns the content that survives a power loss if the directory entry does, or undefined for a missing file. */
   syncedOf(path: string): SyncedFile | undefined {
     const node = this.#node(path);
     return node instanceof MemoryInode ? node.synced : undefined;
@@ -142,7 +142,7 @@ export class MemoryDisk implements Disk {
     return new MemoryDisk(this.#options, this.#root);
   }
 
-  /** Takes the power away. Returns the disk as the next process finds it. */
+  /** Simulates a power loss. Returns the disk for the next process. */
   crash(choice: CrashChoice): MemoryDisk {
     this.#dead = true;
     this.#root.crash('', choice);
@@ -254,15 +254,15 @@ export class MemoryDisk implements Disk {
     return this.#step('list', '', () => this.#freeBytes());
   }
 
-  /** A bound that is asked each time is what others leave of a disk without one. */
+  /** A dynamic capacity models the space that other users leave on an unlimited disk. */
   sizeBytes(): Promise<number> {
     const { capacityBytes } = this.#options;
     return this.#step('list', '', () => (typeof capacityBytes === 'number' ? capacityBytes : Number.MAX_SAFE_INTEGER));
   }
 
   /**
-   * Counts the step, waits where a test holds it, fails where one made it, and then takes effect at one moment: of a
-   * process that has ended by then nothing is done any more, and its calls never return.
+   * Counts the step, applies any planned hold or fault, then takes effect atomically. If the process has died
+   * meanwhile, the step has no effect and never returns.
    */
   async #step<T>(step: DiskStep, path: string, effect: (fault: DiskFault | undefined) => T): Promise<T> {
     assertRelativePath(path);

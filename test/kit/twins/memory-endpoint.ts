@@ -2,8 +2,8 @@ import type { Clock } from '../../../src/base/clock.ts';
 import type { Endpoint } from '../../../src/core/replica/consensus/thread-link.ts';
 
 /**
- * Two ends of what stands for the way between two threads: messages are cloned and moved as between real ones, and
- * come to each end in a turn of its own clock.
+ * A fake channel between two threads. Messages are cloned and transferred as between real threads, and arrive in a turn
+ * of the receiver's clock.
  */
 export function memoryEndpoints(clockOfFirst: Clock, clockOfSecond: Clock): [MemoryEndpoint, MemoryEndpoint] {
   const first = new MemoryEndpoint(clockOfFirst);

@@ -14,13 +14,13 @@ export interface Packet {
 
 export interface MemoryNetworkOptions {
   readonly clock: Clock;
-  /** True: nothing moves but by `deliver`. Default false: everything moves by the clock. */
+  /** If true, only `deliver` moves packets. By default the clock does. */
   readonly manual?: boolean;
-  /** How long a packet is under way, ms; asked once for each. Default 0: it arrives in the next turn. */
+  /** Returns each packet's latency. Default: 0, which delivers in the next turn. */
   readonly delayMs?: (packet: Packet) => number;
-  /** True for a packet that vanishes without a word, which a real stream never does. Default: none. */
+  /** Returns true to drop a packet silently, which a real stream never does. Default: no loss. */
   readonly loses?: (packet: Packet) => boolean;
-  /** A stream over a link that stays cut for so long breaks at both ends. Default 6,000 ms. */
+  /** A stream breaks at both ends once its link has been cut for this long. Default: 6,000 ms. */
   readonly halfOpenMs?: number;
   /** The newest batches that are kept for `replay`. Default 0. */
   readonly archiveMax?: number;
@@ -28,7 +28,7 @@ export interface MemoryNetworkOptions {
   readonly resolve?: (from: string, host: string) => string;
 }
 
-/** One member's place in the network, for one life of its process. */
+/** The network endpoint of one member process. */
 export interface Station {
   readonly host: string;
   readonly port: number;
@@ -60,7 +60,7 @@ export class Lane {
   readonly to: string;
   readonly #network: MemoryNetwork;
   readonly #waiting: Waiting[] = [];
-  /** When the packet posted last is due: none behind it overtakes it. */
+  /** The arrival time of the latest packet, which later packets must not overtake. */
   #dueMs = 0;
   /** Packets that were due while the link was cut. */
   #held = 0;
@@ -164,7 +164,7 @@ export class MemoryNetwork {
     return this.#cuts.has(linkOf(from, to));
   }
 
-  /** Ends every stream between two hosts; what is under way is lost. */
+  /** Breaks every stream between two hosts. In-flight packets are lost. */
   breakStreams(a: string, b: string, reason: string = 'connection reset'): void {
     for (const passage of this.#passages) if (isBetween(passage, a, b)) this.#break(passage, reason);
   }
@@ -205,7 +205,7 @@ export class MemoryNetwork {
     return station;
   }
 
-  /** Nobody listens there any more; what has not ended by itself is reset. */
+  /** Stops listening and resets the station's remaining streams. */
   leave(station: Station): void {
     if (this.#stations.get(station.host) === station) this.#stations.delete(station.host);
     station.alive = false;
@@ -272,7 +272,7 @@ export class MemoryNetwork {
     for (let at = this.#ready.length - 1; at >= 0; at -= 1) if (this.#ready[at] === lane) this.#ready.splice(at, 1);
   }
 
-  /** Not within the caller's turn: who breaks a stream may be one of its ends. */
+  /** Deferred to a later turn, because the caller may be one of the stream's ends. */
   #break(passage: Passage, reason: string): void {
     this.#passages.delete(passage);
     this.#options.clock.nextTurn(() => passage.broken(reason));

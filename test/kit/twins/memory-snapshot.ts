@@ -2,11 +2,11 @@ import { type Lane, type MemoryNetwork, type Station } from './memory-network.ts
 import type { OutgoingSnapshot } from '../../../src/core/transport/peer-wire.ts';
 import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
 
-/** Chunks under way that the receiver has not taken yet. */
+/** The limit on chunks in flight. */
 const windowChunks = 4;
 const nothing = new Uint8Array(0);
 
-/** Both ends of one snapshot over a memory network: every chunk that is taken gives the sender leave for another. */
+/** Both ends of an in-memory snapshot transfer. Each consumed chunk gives the sender one credit. */
 export class MemorySnapshot implements OutgoingSnapshot {
   readonly dialer: Station;
   readonly toHost: string;
@@ -140,7 +140,7 @@ class ChunkQueue implements AsyncIterable<Uint8Array>, AsyncIterator<Uint8Array>
   }
 }
 
-/** What is broken here must end the test, and not look like a refusal. */
+/** A bug here must fail the test rather than look like a rejection. */
 function crash(error: unknown): void {
   queueMicrotask(() => {
     throw error;

@@ -16,7 +16,7 @@ export interface MemoryStateEngineOptions {
   readonly crashable?: boolean;
 }
 
-/** The twin of LevelStateEngine in memory. */
+/** An in-memory fake of LevelStateEngine. */
 export class MemoryStateEngine implements StateEngine {
   readonly #disk: Disk;
   readonly #clock: Clock;
@@ -56,7 +56,7 @@ export class MemoryStateEngine implements StateEngine {
     await this.#disk.removeTree(path);
   }
 
-  /** What lies under a path, for faults. */
+  /** Returns the medium at a path, for fault injection. */
   medium(path: string): MemoryStateMedium | undefined {
     return this.#media.get(path);
   }

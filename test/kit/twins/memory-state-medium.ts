@@ -24,8 +24,8 @@ interface Batch {
 type Pairs = Map<string, StoredPair>;
 
 /**
- * What a state directory in memory holds, apart from the store that has it open: it outlives a crash of the process
- * that used it, and can be damaged in the ways in which LevelDB was seen to be.
+ * The contents of an in-memory state directory, independent of the open store. It survives a process crash, and can be
+ * corrupted in the ways observed in LevelDB.
  */
 export class MemoryStateMedium {
   readonly #file: string;
@@ -61,13 +61,13 @@ export class MemoryStateMedium {
     const fault = this.#failNext;
     this.#failNext = undefined;
     if (fault === 'disk-full') {
-      // Finding 0.1: from now on writes seem to succeed and are lost at the next open.
+      // As in LevelDB, later writes appear to succeed but are lost at the next open.
       this.#foundAtOpen = new Map(this.#pairs);
       throw new StorageError('io', this.#file, 'could not write a batch: No space left on device');
     }
     apply(this.#pairs, writes);
     if (this.#crashable) this.#unsettled.push({ writes, synced, certain: false });
-    // Finding 0.4: what failed only in its sync is there after reopening.
+    // As in LevelDB, a batch whose sync failed is present after reopening.
     if (fault === 'sync') throw new StorageError('io', this.#file, 'could not sync a batch');
   }
 
@@ -93,9 +93,8 @@ export class MemoryStateMedium {
   }
 
   /**
-   * Loss of power. Of what is not certain: any of the un-synced batches may be gone, also one before a synced one; of
-   * the synced ones, all from some point on, since the name of the log file that holds them was not durable (finding
-   * 0.5).
+   * Simulates a power loss. Any unsynced batch may be lost, even one before a synced batch. A suffix of the synced
+   * batches may be lost too, if their log file's directory entry was not durable.
    */
   crash(random: Random): void {
     assert(this.#crashable, 'crash of a medium that keeps no copy');
@@ -129,12 +128,12 @@ export class MemoryStateMedium {
     this.#failNext = fault;
   }
 
-  /** Finding 0.2: records vanish without an error. */
+  /** Records vanish without an error. */
   loseRecords(keys: readonly Buffer[]): void {
     for (const key of keys) assert(this.#pairs.delete(asId(key)), 'a record to lose that is not there');
   }
 
-  /** Finding 0.2: a record reads back with one bit changed. */
+  /** A record reads back with one bit changed. */
   flipBit(key: Buffer, bit: number): void {
     const pair = this.#pairs.get(asId(key));
     assert(pair !== undefined && bit < pair.sealed.length * 8, 'a bit to flip that is not there');
@@ -143,14 +142,14 @@ export class MemoryStateMedium {
     this.#pairs.set(asId(key), { key: pair.key, sealed });
   }
 
-  /** Finding 0.2: a record reads back with the value of another. */
+  /** A record reads back with the value of another. */
   misdirect(from: Buffer, to: Buffer): void {
     const pair = this.#pairs.get(asId(from));
     assert(pair !== undefined, 'a record to misdirect that is not there');
     this.#pairs.set(asId(to), { key: to, sealed: pair.sealed });
   }
 
-  /** Finding 0.3: the file CURRENT is gone, and LevelDB would start an empty database. */
+  /** The file CURRENT is gone, and LevelDB would start an empty database. */
   loseCurrent(): void {
     this.#intact = false;
   }

@@ -16,8 +16,8 @@ import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
 import type { StateChange, StateMark, StateSnapshot, StateStore } from '../../../src/core/storage/state/state-store.ts';
 
 /**
- * The twin of LevelStateStore in memory: same envelopes, same refusals. Also the store of a member that has no
- * directory. Made for states of some 10,000 keys: a read sorts all keys in one turn.
+ * An in-memory fake of LevelStateStore, with the same envelopes and errors. Also the store of a member without a
+ * directory. Meant for about 10,000 keys, because a read sorts all keys in one turn.
  */
 export class MemoryStateStore implements StateStore {
   readonly #file: string;
@@ -95,7 +95,7 @@ export class MemoryStateStore implements StateStore {
   async close(): Promise<void> {
     const flushing = this.#flushing;
     this.#stop.fail(new StorageError('refused', this.#file, 'closed'));
-    // Whoever called flush hears of its failure; here only its end matters.
+    // The caller of flush gets its error. This only waits for it to finish.
     await flushing?.catch(() => undefined);
   }
 }
@@ -120,7 +120,7 @@ class MemoryStateSnapshot implements StateSnapshot {
   }
 }
 
-/** The twin of LevelStagedState. */
+/** An in-memory fake of LevelStagedState. */
 export class MemoryStagedState {
   readonly #medium: MemoryStateMedium;
   readonly #clock: Clock;

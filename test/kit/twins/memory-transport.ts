@@ -35,7 +35,7 @@ export class MemoryTransport extends PeerTransport {
     this.#host = options.host;
   }
 
-  /** As if the process had been killed: no word to anyone, no event any more, and the host is free for another life. */
+  /** Simulates a killed process: notifies no peer, emits no more events, and frees the host for a restart. */
   kill(): void {
     this.#network.crash(this.#host);
     this.abandon();
@@ -70,7 +70,7 @@ class MemoryWire implements PeerWire {
     return new MemorySnapshot(this.#network, this.#dialer(), address);
   }
 
-  /** A process that stands still is behind links that are cut towards it; 'reset' is nobody's answer here. */
+  /** A stalled process is modelled by cut inbound links. This never returns 'reset'. */
   probe(address: string, withinMs: number): Promise<ProbeResult> {
     const dialer = this.#dialer();
     const { host, port } = this.#network.dial(dialer.host, address);

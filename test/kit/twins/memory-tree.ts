@@ -3,10 +3,7 @@ import { assert } from '../../../src/base/assert.ts';
 /** What a crash may lose is decided page by page: this many bytes are written whole or not at all. */
 export const memoryPageBytes = 4_096;
 
-/**
- * Decides what a loss of power leaves of that which was not synced. Called once for each such page and each such change
- * of a directory; true keeps it.
- */
+/** Decides what survives a power loss. Called for each unsynced page and directory change; true keeps it. */
 export interface CrashChoice {
   page(path: string, page: number): boolean;
   change(directory: string, description: string): boolean;
@@ -70,14 +67,14 @@ export class MemoryInode {
     return [...this.#dirty].toSorted((one, other) => one - other);
   }
 
-  /** Changes bytes on the medium itself, behind everybody's back. */
+  /** Silently corrupts bytes on the medium. */
   damage(offset: number, bytes: Uint8Array): void {
     const end = offset + bytes.byteLength;
     assert(offset >= 0 && end <= this.sizeBytes, () => `damage up to byte ${end} of ${this.sizeBytes}`);
     for (const view of [this.#seen, this.#medium]) put(view, offset, bytes);
   }
 
-  /** As a loss of power leaves it at the least. */
+  /** The content that is guaranteed to survive a power loss. */
   get synced(): SyncedFile {
     return { sizeBytes: this.#mediumSizeBytes, page: (number) => this.#medium.get(number) };
   }

@@ -1,4 +1,4 @@
-// The files for Docker say to Docker what they say to a reader.
+// Checks that Docker parses the Compose and swarm files as intended.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -47,7 +47,7 @@ it('Docker Compose gives each member its volume and its configuration', (context
 });
 
 // release-pages.test.ts runs the check in the image of a release.
-it('the health check needs no shell, and no program but the one that the image of the Dockerfile starts', (context) => {
+it('the health check needs only the entry point of the image, and no shell', (context) => {
   if (!hasCompose) context.skip(needsCompose);
   const [, program] = /^ENTRYPOINT \["(\w+)"\]$/m.exec(readText('Dockerfile')) ?? [];
   const checks = Object.values(composeOf('compose.yaml').services).map(({ healthcheck }) => healthcheck.test);
@@ -74,14 +74,14 @@ describe('compose-tls.yaml', () => {
     }
   });
 
-  it.each(members)('has a configuration with TLS alone for member %s', (id) => {
+  it.each(members)('has a TLS-only configuration for member %s', (id) => {
     const config = configOf(id);
     expect(config).toMatchObject({ memberId: id, clientAddress: `${id}:7400`, insecure: false, warnings: [] });
     expect(config.tls?.key).toBe('/etc/rollcall/tls/member.key');
   });
 });
 
-it('a Docker swarm takes swarm.yaml, with the files of one member alone', (context) => {
+it('Docker accepts swarm.yaml, and each member gets only its own files', (context) => {
   const command = ['stack', 'config', '--compose-file', 'cluster-configs/swarm.yaml'];
   if (spawnSync('docker', ['stack', 'config', '--help']).status !== 0)
     context.skip('needs the command docker, 25 or newer');

@@ -26,6 +26,6 @@ it('the unit gives a member more processor time than other services get', () => 
   expect(readText('cluster-configs/rollcall.service')).toMatch(/^CPUWeight=1000$/m);
 });
 
-it('systemd goes on starting a member whose disk is full or whose port is in use', () => {
+it('systemd keeps restarting a member whose disk is full or whose port is in use', () => {
   expect(readText('cluster-configs/rollcall.service')).toMatch(/^StartLimitIntervalSec=0$/m);
 });

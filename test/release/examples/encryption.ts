@@ -27,7 +27,7 @@ export async function expectEncryption(command: Command): Promise<void> {
     await cluster.leader(stepMs);
     const known = await discover(client);
     expect(known.lines).toMatchObject([{ event: 'discovered', instances: 0 }]);
-    // From this machine a member takes plaintext as well: only the refusal shows that the example uses TLS.
+    // A member also accepts plaintext from loopback, so only this rejection proves that the example uses TLS.
     const { ROLLCALL_CA } = client;
     const anonymous = await discover({ ROLLCALL_CA });
     expect(anonymous.transcript).toContain('needs a certificate of the client');

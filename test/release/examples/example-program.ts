@@ -16,7 +16,7 @@ export interface Command {
   readonly cwd: string;
 }
 
-/** One run of an example, with all that it has printed. Whoever starts one calls `kill`, also on failure. */
+/** A running example and its output. The caller must call `kill`, even on failure. */
 export class ExampleProgram {
   readonly lines: Line[] = [];
   readonly #child: ChildProcess;
@@ -41,7 +41,7 @@ export class ExampleProgram {
     this.ended = once(this.#child, 'close').then(([code]) => code as number | null);
   }
 
-  /** Resolves with the first line of this event, optionally behind the first `after` lines, that `fits`. */
+  /** Resolves with the first line of this event that satisfies `fits`, skipping the first `after` lines. */
   line(event: string, timeoutMs: number, fits: (line: Line) => boolean = () => true, after: number = 0): Promise<Line> {
     return waitFor(`"${event}" of ${this.#what}`, timeoutMs, async () => {
       const found = this.lines.slice(after).find((line) => line.event === event && fits(line));
@@ -57,7 +57,7 @@ export class ExampleProgram {
     return `${this.#what}:\n${this.lines.map((line) => JSON.stringify(line)).join('\n')}\n${this.#errors}`;
   }
 
-  /** Stands still, as on a machine that sleeps. */
+  /** Suspends the process, as if its machine were asleep. */
   pause(): void {
     this.#child.kill('SIGSTOP');
   }

@@ -67,22 +67,22 @@ function needs(context: TestContext, what: string, command: string, ...args: rea
   if (spawnSync(command, args).status !== 0) context.skip(`needs ${what}`);
 }
 
-it("Java's standard client gets the answers of the instance, and a WebSocket", async (context) => {
+it("Java's standard client gets the responses of the instance, and a WebSocket", async (context) => {
   needs(context, 'a JDK of Java 17', 'javac', '-version');
   expect((await printed('java', 'HttpCalls.java')).split('\n')).toEqual([...answers, 'socket hello', '']);
 });
 
-it("Go's standard client gets the answers of the instance", async (context) => {
+it("Go's standard client gets the responses of the instance", async (context) => {
   needs(context, 'Go', 'go', 'version');
   expect((await printed('go', 'run', 'http_calls.go')).split('\n')).toEqual([...answers, '']);
 });
 
-it("Python's standard client gets the answers of the instance", async (context) => {
+it("Python's standard client gets the responses of the instance", async (context) => {
   needs(context, 'Python 3.10', 'python3', '--version');
   expect((await printed('python3', 'http_calls.py')).split('\n')).toEqual([...answers, '']);
 });
 
-it('curl gets the answer of the instance, also if it offers HTTP/2', async (context) => {
+it('curl gets the response of the instance, even if it offers HTTP/2', async (context) => {
   needs(context, 'curl', 'curl', '--version');
   expect(await printed('sh', '-c', 'curl -s --http2 -d a=1 "$0/form"')).toBe('a=1');
 });

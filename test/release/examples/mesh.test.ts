@@ -19,7 +19,7 @@ beforeEach((context) => {
   if (missing !== undefined) context.skip(missing);
 });
 
-it('callers follow drains and routes, and outlast a killed member and one that is behind', async () => {
+it('callers follow drains and routes, and tolerate a killed member and a stale one', async () => {
   const mesh = new Mesh();
   await mesh.start({ members: await planMembers(3) });
   const { backends, callers, client, cluster } = mesh;
@@ -142,7 +142,7 @@ function separately(text: string, apiType: string): string {
   return text.replace(/ {2}ads_config:\n(?: {4}.*\n)+/, '').replaceAll('ads: {}', source);
 }
 
-it('Envoy passes on HTTP by each kind of discovery, and spares an instance that is dead', async () => {
+it('Envoy proxies HTTP with each kind of discovery, and avoids a dead instance', async () => {
   const mesh = new Mesh();
   await mesh.start({ members: await planMembers(1) });
   const { callers } = mesh;
@@ -186,7 +186,7 @@ async function registerCart({ client }: Mesh): Promise<void> {
   });
 }
 
-/** Or the error of the connection. */
+/** Resolves with the response body or the connection error. */
 function bodyOf(request: ReturnType<typeof get>): Promise<string> {
   return new Promise((resolve) => {
     request.on('error', (error) => resolve(error.message));

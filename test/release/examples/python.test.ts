@@ -29,7 +29,7 @@ function example(context: TestContext): Command {
 describe('the example in Python', () => {
   it('survives the loss of any member', (context) => expectSurvival(example(context)), 240_000);
 
-  it('finds where to call a service', (context) => expectResolution(example(context)));
+  it('resolves a service', (context) => expectResolution(example(context)));
 
   it('sends the smallest registration', (context) => expectSmallestRegistration(example(context)));
 

@@ -7,9 +7,9 @@ const ttlSeconds = 6;
 const batchEvents: ReadonlySet<string> = new Set(['snapshot', 'delta', 'reset']);
 
 /**
- * Runs an example on three real members, through the loss of the leader and then of each other one: the registration
- * stays, the watch has neither gap nor repeat. One that stands still for too long is lost and comes back; SIGTERM
- * deregisters.
+ * Runs an example against three real members, killing the leader and then each other member. The registration must
+ * survive, and the watch must have no gaps or duplicates. A process paused for too long expires and re-registers.
+ * SIGTERM deregisters.
  */
 export function expectSurvival(command: Command): Promise<void> {
   return onCluster(command, survive);
@@ -77,7 +77,7 @@ async function regainMembers(cluster: ProcessCluster): Promise<void> {
   });
 }
 
-/** One snapshot, batches that join, and each of the changes once. */
+/** Expects one snapshot, contiguous batches, and each change exactly once. */
 function expectExactly(lines: readonly Line[], incarnation: unknown): void {
   const batches = lines.filter(({ event }) => batchEvents.has(event));
   expect(batches[0]).toMatchObject({ event: 'snapshot', instances: 0 });

@@ -60,7 +60,7 @@ describe('the executable', () => {
     if (canBeMade) rmSync(directory, { recursive: true, force: true });
   });
 
-  it('says its version, and makes certificates', async () => {
+  it('prints its version and generates certificates', async () => {
     const { version } = JSON.parse(readText('package.json')) as { version: string };
     expect(await rollcall('--version')).toBe(`${version}\n`);
     await rollcall('init', '--members', 'a=10.0.0.1,b=10.0.0.2,c=10.0.0.3');

@@ -121,7 +121,7 @@ describe.each(['tarball', 'git'])('the package from its %s', (source) => {
     writeFileSync(join(path, 'with-registry.mts'), withRegistry);
   }, 600_000);
 
-  it('has types that a strict compiler takes', () => {
+  it('has types that compile in strict mode', () => {
     const strict = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess'];
     const options = [...strict, '--module', 'nodenext', '--target', 'es2023', '--types', 'node'];
     const types = ['--typeRoots', join(root, 'node_modules/@types')];
@@ -141,7 +141,7 @@ describe.each(['tarball', 'git'])('the package from its %s', (source) => {
     expect(outputOf(path, 'with-registry.mjs', version)).toBe('127.0.0.1:8080');
   });
 
-  it('holds what users need, and no more', () => {
+  it('contains only the files that users need', () => {
     const installed = join(path, 'node_modules/rollcall');
     const listed = run('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], installed);
     const [{ files }] = JSON.parse(listed) as [{ files: { path: string }[] }];

@@ -9,8 +9,8 @@ function run(script: string, ...options: readonly string[]) {
   return spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8', timeout: 60_000 });
 }
 
-/** An option that is misread would be a run that looks at nothing, and finds nothing. */
-describe('what makes no sense is refused in a line', () => {
+/** A misparsed option could make a run pass without checking anything. */
+describe('invalid options are rejected with a one-line error', () => {
   it.each([
     ['simulate.ts', '--workers 0', /^error: option '--workers <count>' argument '0' is invalid\. Expected a whole/],
     ['simulate.ts', '--seed 7 --without-faults 5-3', /argument '5-3' is invalid/],
@@ -29,8 +29,8 @@ describe('what makes no sense is refused in a line', () => {
   });
 });
 
-describe('many seeds', () => {
-  it('end with their workers when they are told to', async () => {
+describe('a multi-seed run', () => {
+  it('stops its workers and exits on SIGTERM', async () => {
     const args = ['--import', 'tsx', join(root, 'scripts/test/simulate.ts'), '--minutes', '5', '--workers', '2'];
     const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'ignore'] });
     const exited = once(child, 'exit');
@@ -38,7 +38,7 @@ describe('many seeds', () => {
     child.stdout.setEncoding('utf8').on('data', (text: string) => said.push(text));
     await once(child.stdout, 'data');
     child.kill('SIGTERM');
-    // It ends behind its workers: see the pool.
+    // The pool waits for its workers before the process exits.
     expect(await exited).toEqual([143, null]);
     expect(said.join('')).toMatch(/^interrupted by SIGTERM$/m);
   });

@@ -164,7 +164,7 @@ it('has a case for each alert', () => {
   expect(new Set(cases.flatMap(([, , alerts]) => alerts))).toEqual(new Set(rules.map(({ alert }) => alert)));
 });
 
-it('promtool accepts the rules, and each alert comes when it should and no other', (context) => {
+it('promtool accepts the rules, and exactly the expected alerts fire', (context) => {
   if (spawnSync('promtool', ['--version']).status !== 0) context.skip('needs promtool, of the package prometheus');
   const tests = cases.map(([name, series, alerts]) => ({
     name,
@@ -195,7 +195,7 @@ function promtool(args: readonly string[], files: Readonly<Record<string, string
   }
 }
 
-it('the manual says of each alert what it means and what to do, and of no other', () => {
+it('the manual gives a meaning and a remedy for exactly the defined alerts', () => {
   const sections = [...readText('docs/operating/alerts.md').matchAll(/^### (Rollcall\w+)\n\n[^#\n].+\n\n[^#\n].+$/gm)];
   expect(new Set(sections.map(([, alert]) => alert))).toEqual(new Set(rules.map(({ alert }) => alert)));
   expect(sections).toHaveLength(rules.length);
@@ -219,7 +219,7 @@ function queriesOf(name: string): string[] {
   return panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 }
 
-it.each(['grafana.json', 'gateway-grafana.json'])('%s has data however seldom Prometheus reads metrics', (name) => {
+it.each(['grafana.json', 'gateway-grafana.json'])('%s has data at any scrape interval', (name) => {
   // A rate over a fixed time is empty if only one reading falls into it.
   expect(queriesOf(name).filter((expr) => /\[\d/.test(expr))).toEqual([]);
 });

@@ -56,11 +56,11 @@ async function servicesOf({ web }: Addresses): Promise<string[]> {
   return services.filter((name) => name !== 'consul').sort();
 }
 
-it.concurrent.for(['docs/consul.md', 'docs/reference/http.md'])('%s works as it stands', async (path, context) => {
+it.concurrent.for(['docs/consul.md', 'docs/reference/http.md'])('%s works as written', async (path, context) => {
   await expectPageWorks(path, await startMember(context));
 });
 
-it.concurrent('docs/dns.md works as it stands', async (context) => {
+it.concurrent('docs/dns.md works as written', async (context) => {
   if (spawnSync('dig', ['-v']).status !== 0) context.skip('needs dig');
   await expectPageWorks('docs/dns.md', await startMember(context));
 });

@@ -56,7 +56,7 @@ async function startMember() {
   return { rollcall, env };
 }
 
-it('docs/spring-boot.md works as it stands', async (context) => {
+it('docs/spring-boot.md works as written', async (context) => {
   const scratch = new Scratch();
   onTestFinished(() => scratch.remove());
   const [first, second] = await freePorts(2);

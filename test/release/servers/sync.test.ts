@@ -36,7 +36,7 @@ async function start(program: string, port: number, argsIn: (directory: string) 
   return server;
 }
 
-it('etcd gives all pages of its keys, each change, and a failure when it ends', async (context) => {
+it('the etcd source reads all pages, follows changes, and fails when etcd stops', async (context) => {
   if (spawnSync('etcd', ['--version']).status !== 0) context.skip('needs etcd, of the package etcd-server');
   const [port = 0, peerPort] = await freePorts(2);
   const [url, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`];
@@ -72,7 +72,7 @@ it('etcd gives all pages of its keys, each change, and a failure when it ends', 
   await expect(next()).rejects.toThrow('does not answer');
 });
 
-it('ZooKeeper gives the nodes of Curator and Dubbo, each change, and a failure when it ends', async (context) => {
+it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and reports an outage', async (context) => {
   const jar = '/usr/share/java/zookeeper.jar';
   if (!existsSync(jar)) context.skip('needs the package libzookeeper-java');
   const [port = 0] = await freePorts(1);

@@ -1,4 +1,4 @@
-// What the pages tell people to type is there: commands, their options, keys of the configuration, and its files.
+// Checks that the commands, options, configuration keys and files mentioned in the docs exist.
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { clientLimits } from '../../../src/client/limits.ts';
@@ -21,7 +21,7 @@ const keys = new Set(
 );
 const groups = [...keys].filter((key) => [...keys].some((other) => other.startsWith(`${key}.`)));
 
-/** Blocks of code, and what stands between back quotes, with lines that go on put together. */
+/** Extracts code blocks and inline code, joining continuation lines. */
 function codeOf(text: string): { readonly blocks: readonly string[]; readonly spans: readonly string[] } {
   const block = /^ *```(\w*)\n(.*?)^ *```$/gms;
   const blocks = [...text.matchAll(block)].map(([, , code = '']) => code.replaceAll(/ *\\\n */g, ' '));
@@ -121,12 +121,12 @@ function faultsIn(page: string, text: string): string[] {
   ];
 }
 
-describe('what the pages name', () => {
-  it.each(pages)('is there: %s', (page) => {
+describe('commands, options and keys in the docs', () => {
+  it.each(pages)('exist: %s', (page) => {
     expect(faultsIn(page, readText(page))).toEqual([]);
   });
 
-  it('is looked at, and what is wrong is seen', () => {
+  it('are scanned, and invalid ones are detected', () => {
     expect(pages).toEqual(expect.arrayContaining(['docs/operating/membership.md', 'examples/go/README.md']));
     const wrong = `Use \`rollcall find web\`, \`--wides\`, \`limits.callsMax\` and \`stopGraceMS\`.
 \`\`\`

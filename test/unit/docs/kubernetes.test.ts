@@ -67,7 +67,7 @@ const sets = ofKind('StatefulSet').map(({ metadata, spec }) => {
 
 const isIn = (part: Labels, all: Labels): boolean => Object.entries(part).every(([key, value]) => all[key] === value);
 
-it('Prometheus asks each member by its name, which stays if its pod is gone', () => {
+it('Prometheus scrapes each member by a name that outlives its pod', () => {
   const targets = readText('docs/operating/kubernetes.md').match(/[\w.-]+:7402/g);
   const { serviceName } = must(sets[0], 'a set').spec;
   expect(targets).toEqual(sets.map(({ id }) => `${id}.${serviceName}.default.svc:7402`));
@@ -106,7 +106,7 @@ describe.each(sets)('member $id of kubernetes.yaml', ({ name, spec, labels, cont
     expect(files.toSorted()).toEqual(named);
   });
 
-  it('is asked where it answers, and lives without a leader', () => {
+  it('is probed on its listening ports, and passes the liveness probe without a leader', () => {
     const { client, peer, http } = config.listen;
     const ports = Object.fromEntries(container.ports.map((port) => [port.name, port.containerPort]));
     expect(ports).toEqual({ clients: client.port, members: peer.port, http: http.port });
@@ -115,7 +115,7 @@ describe.each(sets)('member $id of kubernetes.yaml', ({ name, spec, labels, cont
     expect(asked).toEqual(['/livez http HTTPS', '/livez http HTTPS', '/readyz http HTTPS']);
   });
 
-  it('is chosen by its own set, and by all that is for members', () => {
+  it('matches the selector of its own set and all shared selectors', () => {
     expect(sets.filter((set) => isIn(spec.selector.matchLabels, set.labels)).map((set) => set.id)).toEqual([id]);
     const selectors = [
       ...ofKind('Service').map((service) => service.spec.selector),
@@ -126,7 +126,7 @@ describe.each(sets)('member $id of kubernetes.yaml', ({ name, spec, labels, cont
   });
 });
 
-it('services and network policy of kubernetes.yaml name ports that are there; that of members is for members', () => {
+it('services and the network policy use existing ports, and only members may reach the peer port', () => {
   const names = sets[0]?.container.ports.map((port) => port.name);
   const services = ofKind('Service').flatMap((service) => service.spec.ports);
   const rules = ofKind('NetworkPolicy').flatMap((policy) => policy.spec.ingress);

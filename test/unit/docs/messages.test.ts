@@ -1,4 +1,4 @@
-// What the pages quote is what members and commands say.
+// Checks that messages quoted in the docs match the output of members and commands.
 import { describe, expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
@@ -15,18 +15,17 @@ function cellsBehind(page: string, text: string): string[] {
 
 describe('messages', () => {
   const sources = repositoryPaths().filter((path) => /^(?:src|test\/(?!.*\/docs\/)[^/]+)\/.*\.ts$/.test(path));
-  // Texts that go on in the next line of the source, in one piece. What is put together only when it is said stands as
-  // a whole in the test that has seen it.
+  // Joins string literals that span source lines. A message assembled at run time appears whole in its test.
   const said = sources.map((path) => readText(path).replaceAll(/['`"] \+\s+['`"]/g, '')).join('\n');
 
-  /** Parts of a text between what differs each time, that nobody says. */
+  /** Returns the fixed parts of a message that appear in no source file. */
   function unsaid(text: string): string[] {
     return text.split('...').filter((part) => part.trim().length > 1 && !said.includes(part.trim()));
   }
 
   const operating = ['containers', 'membership', 'metrics', 'troubleshooting', 'upgrades'];
 
-  it.each([...operating.map((name) => `operating/${name}`), 'why-did-my-call-fail'])('of %s.md are said', (name) => {
+  it.each([...operating.map((name) => `operating/${name}`), 'why-did-my-call-fail'])('in %s.md exist', (name) => {
     const page = readText(`docs/${name}.md`).replaceAll(/^ *```.*?^ *```$/gms, '');
     const spans = [...page.matchAll(/`([^`\n]+)`/g)].map(([, span = '']) => span);
     const quoted = spans.filter(
@@ -35,7 +34,7 @@ describe('messages', () => {
     expect(quoted.flatMap(unsaid)).toEqual([]);
   });
 
-  it('are looked for, and a wrong one is seen', () => {
+  it('are searched for, and a misquote is detected', () => {
     expect(unsaid('member ... was removed from cluster ... for good')).toEqual([]);
     expect(unsaid('member ... was thrown out of cluster ... for good')).toEqual([' was thrown out of cluster ']);
   });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { readText, repositoryPaths } from '../../kit/project/project.ts';
 
 describe('the problems of a change in docs/reference/errors.md', () => {
-  it('are those that members give, each once', () => {
+  it('match those that members return, without duplicates', () => {
     const replica = repositoryPaths().filter((path) => /^src\/core\/replica\/.*\.ts$/.test(path));
     const given = replica.map(readText).flatMap((text) => [
       ...[...text.matchAll(/\bmembershipRefused\(\s*'([\w-]+)'/g)].map(([, problem]) => problem),

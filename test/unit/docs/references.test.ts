@@ -1,4 +1,4 @@
-// What the documents say of the repository: the list of errors is the code's, and what they name is there.
+// Checks that the documented errors match the code, and that paths and links in the docs exist.
 import { dirname, posix } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { reasonCodes } from '../../../src/base/errors.ts';
@@ -9,7 +9,7 @@ describe('docs/reference/errors.md', () => {
   const rows = [...readText('docs/reference/errors.md').matchAll(row)].map(([, reason, code, retry, when]) => {
     return { reason: reason ?? '', code, retry, when: when ?? '' };
   });
-  /** What clients meet: not what members tell each other, and not the errors of the client library itself. */
+  /** Sources of errors returned to clients, excluding peer errors and the client library's own. */
   const sources = repositoryPaths().filter((path) =>
     /^src\/\w+\/(?:api|auth|grpc|limits|watch|replica)\/.*\.ts$/.test(path),
   );
@@ -22,11 +22,11 @@ describe('docs/reference/errors.md', () => {
     ([, name]) => name,
   );
 
-  it('explains each reason of the closed list with its code, and no other', () => {
+  it('documents exactly the defined reasons, each with its status code', () => {
     expect(rows.map(({ reason, code }) => [reason, code])).toEqual(Object.entries(reasonCodes));
   });
 
-  it('says of each whether it has a hint to retry, as the code gives it', () => {
+  it('documents the retry hint of each reason correctly', () => {
     const retried = new Map(rows.map(({ reason, retry }) => [reason, retry]));
     expect(given.length).toBeGreaterThan(10);
     for (const { path, reason, hint } of given) {
@@ -34,7 +34,7 @@ describe('docs/reference/errors.md', () => {
     }
   });
 
-  it('says which ones no member gives, or gRPC alone', () => {
+  it('marks the reasons that are unused or come only from gRPC', () => {
     const names = [...given.map(({ reason }) => reason), ...refusals, 'INVALID_FIELD'];
     const neverGiven = Object.keys(reasonCodes).filter((reason) => !names.includes(reason));
     const said = rows.filter(({ when }) => /^(?:Reserved|Without details, from gRPC): /.test(when));
@@ -78,7 +78,7 @@ describe('documents', () => {
     return [...places].some((place) => new RegExp(`^${pattern}$`).test(place));
   }
 
-  it.each(documents)('%s names only what is there', (document) => {
+  it.each(documents)('%s mentions only existing paths', (document) => {
     const paths = [...readText(document).matchAll(named)].map(([, path]) => path ?? '');
     expect(paths.filter((path) => !isThere(path))).toEqual([]);
   });
@@ -95,7 +95,7 @@ describe('documents', () => {
     return [...headings, ...[...text.matchAll(/<a id="([^"]+)">/g)].map(([, id = '']) => id)];
   }
 
-  it.each(documents)('%s links only to what is there', (document) => {
+  it.each(documents)('%s has no broken links', (document) => {
     const links = [...readText(document).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)];
     const broken = links.filter(([, path = '', anchor]) => {
       const target = path === '' ? document : posix.join(dirname(document), path).replace(/\/$/, '');
@@ -104,7 +104,7 @@ describe('documents', () => {
     expect(broken.map(([link]) => link)).toEqual([]);
   });
 
-  it('are looked at, and a wrong name is seen', () => {
+  it('are scanned, and a wrong path is detected', () => {
     expect(documents).toContain('docs/GUARANTEES.md');
     expect(
       ['src/core/raft', 'test/unit/raft/raft-paper-*.test.ts', 'src/{core,registry}', 'README.md'].filter(

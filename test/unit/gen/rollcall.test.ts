@@ -17,7 +17,7 @@ describe('the generated code', () => {
     expect(google.protobuf.Duration.create().seconds).toBe(0);
   });
 
-  it('writes the error details with the field numbers that other languages know', () => {
+  it('encodes error details with the standard field numbers', () => {
     const status = google.rpc.Status.encode({
       code: 3,
       message: 'no',

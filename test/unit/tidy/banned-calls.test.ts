@@ -43,7 +43,7 @@ describe('bannedCalls', () => {
     ['src/core/state-machine/a.ts', 'a.toLowerCase();', /Unicode/],
     ['src/core/state-machine/a.ts', 'new Date(0);', /ticks or from the command/],
     ['src/core/state-machine/a.ts', "import { createHash } from 'node:crypto';", /src\/base only/],
-  ])('refuses in %s: %s', (path, text, complaint) => {
+  ])('rejects in %s: %s', (path, text, complaint) => {
     expect(complaints(path, text)[0] ?? '').toMatch(complaint);
   });
 
@@ -63,7 +63,7 @@ describe('bannedCalls', () => {
     expect(complaints(path, text)).toEqual([]);
   });
 
-  it('says where', () => {
+  it('reports the file and line', () => {
     expect(complaints('src/core/raft/a.ts', '\n\nawait x;')).toEqual([
       expect.stringMatching(/^src\/core\/raft\/a\.ts:3: "await"/),
     ]);

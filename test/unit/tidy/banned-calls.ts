@@ -5,10 +5,10 @@ import { importsOf, sourceFolder } from '../../kit/project/project.ts';
 import type { SourceFile } from '../../kit/project/source-text.ts';
 import { lineOf } from '../../kit/project/source-text.ts';
 
-/** What may not be written in some files, and what to write instead. */
+/** A banned code pattern and its replacement. */
 type Ban = { readonly pattern: RegExp; readonly instead: string };
 
-/** The same for imports. */
+/** A banned import and its replacement. */
 type ImportBan = { readonly specifier: RegExp; readonly instead: string };
 
 const clock = 'take a Clock (src/base/clock.ts)';

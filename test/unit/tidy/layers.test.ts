@@ -17,7 +17,7 @@ describe('readLayers', () => {
     expect(layers.named.get('registry/api')).toEqual(new Set(['registry/auth', 'registry/health']));
   });
 
-  it('refuses a text without the table, and a layer that is no number', () => {
+  it('rejects a missing table and a non-numeric layer', () => {
     expect(() => readLayers('# Nothing')).toThrow(/no table/);
     expect(() => readLayers('| layer | folder | may import |\n|---|---|---|\n| x | `a` | |\n')).toThrow(/layer of a/);
   });
@@ -47,11 +47,11 @@ describe('layerViolations', () => {
     ['src/server/member.ts', '../../test/kit/project/cluster.ts', /outside src/],
     ['src/gateway/config.ts', '../server/config.ts', /gateway may not import server/],
     ['src/misc/a.ts', './b.ts', /no row in the table/],
-  ])('refuses %s importing %s', (path, specifier, complaint) => {
+  ])('rejects %s importing %s', (path, specifier, complaint) => {
     expect(violations(path, specifier)).toEqual([expect.stringMatching(complaint)]);
   });
 
-  it('holds the test kit to its own layers', () => {
+  it('enforces the layers of the test kit', () => {
     const kit = readLayers(readText('docs/ARCHITECTURE.md'), 'test/kit');
     const inKit = (path: string, specifier: string): string[] =>
       layerViolations([sourceFile(path, `import { x } from '${specifier}';`)], kit);

@@ -16,7 +16,7 @@ describe('bannedWordsIn', () => {
     `cd /${'work'}/main`,
     `see https://${'registry'}.example.org/pino`,
     `see http://${'npmjs'}.mirror.example/pino`,
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(bannedWordsIn('docs/a.md', `first line\n${text}`)).toEqual([expect.stringMatching(/^docs\/a\.md:2: /)]);
   });
 
@@ -31,7 +31,7 @@ describe('bannedWordsIn', () => {
 });
 
 describe('lockfileHosts', () => {
-  it('refuses an address in package-lock.json', () => {
+  it('rejects an address in package-lock.json', () => {
     expect(lockfileHosts('{\n"version": "1.0.0",\n"resolved": "https://example.org/a.tgz"\n}')).toHaveLength(1);
     expect(lockfileHosts('{ "version": "1.0.0", "integrity": "sha512-a" }')).toEqual([]);
   });
@@ -44,7 +44,7 @@ describe('dependencyFaults', () => {
   const dependencies = { pino: '1.0.0' };
   const devDependencies = { vitest: '4.0.0' };
 
-  it('accepts what is pinned, used and explained', () => {
+  it('accepts dependencies that are pinned, used and documented', () => {
     expect(dependencyFaults([use, testUse], { dependencies, devDependencies }, reasons)).toEqual([]);
   });
 
@@ -60,11 +60,11 @@ describe('dependencyFaults', () => {
       reasons,
       /src\/a\/c\.ts:1: vitest is no dependency/,
     ],
-  ])('refuses %s', (_name, files, manifest, architecture, complaint) => {
+  ])('rejects %s', (_name, files, manifest, architecture, complaint) => {
     expect(dependencyFaults(files, manifest, architecture)).toEqual([expect.stringMatching(complaint)]);
   });
 
-  it('reads the package out of a path into it', () => {
+  it('extracts the package name from an import specifier', () => {
     expect(['@grpc/grpc-js/build/x.js', 'fs', './a.ts', 'vitest/node'].map(packageOf)).toEqual([
       '@grpc/grpc-js',
       undefined,

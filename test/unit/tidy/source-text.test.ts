@@ -15,7 +15,7 @@ describe('sourceFile', () => {
     ['x = /[/"]\\/`/g.test(y) / 2; z', 'x = /      /g.test(y) / 2; z'],
     ['return /"/; a / b / c', 'return / /; a / b / c'],
     ["'http://x' // y", "'        '     "],
-  ])('blanks what is no code in %j', (text, expected) => {
+  ])('blanks comments and literals in %j', (text, expected) => {
     const blanked = code(text);
     expect(blanked).toHaveLength(text.length);
     expect(blanked.replace(/\s+/g, ' ')).toBe(expected.replace(/\s+/g, ' '));
@@ -27,7 +27,7 @@ describe('sourceFile', () => {
 });
 
 describe('importsOf', () => {
-  it('finds every way to name another file', () => {
+  it('finds every form of import', () => {
     const file = sourceFile(
       'src/raft/core.ts',
       [

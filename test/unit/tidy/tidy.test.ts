@@ -1,5 +1,5 @@
-// What no tool checks for us: who may import whom, calls that only the edge may make, leftovers. Each check is
-// itself tested in test/unit/tidy/*.test.ts by text that it must refuse.
+// Checks rules that no linter covers: import layers, banned calls and leftovers. The other tests in this folder verify
+// that each check rejects bad input.
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { bannedCalls } from './banned-calls.ts';
@@ -28,11 +28,11 @@ describe('the repository is tidy', () => {
     expect(layerViolations(sources, readLayers(architecture, 'test/kit'))).toEqual([]);
   });
 
-  it('leaves clock, randomness, process and console to those who own them', () => {
+  it('uses the clock, randomness, process and console only in designated modules', () => {
     expect(bannedCalls(sources, layers)).toEqual([]);
   });
 
-  it('holds no leftovers and no paths or hosts of one machine', () => {
+  it('contains no leftovers and no machine-specific paths or hosts', () => {
     expect(repositoryPaths().flatMap((path) => bannedWordsIn(path, readText(path)))).toEqual([]);
     const lockfiles = repositoryPaths().filter((path) => path.endsWith('package-lock.json'));
     expect(lockfiles).toContain('package-lock.json');

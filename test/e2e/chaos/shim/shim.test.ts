@@ -38,8 +38,8 @@ async function writes(program: string, word: string): Promise<() => Promise<void
   };
 }
 
-describe.skipIf(shim === undefined)('the shim before the calls of the system', () => {
-  it('lets what was synced stay, and takes back what was not', async () => {
+describe.skipIf(shim === undefined)('the system call shim', () => {
+  it('keeps synced writes and undoes unsynced ones', async () => {
     const [synced, unsynced] = [join(root, 'data/synced'), join(root, 'data/unsynced')];
     writeFileSync(unsynced, 'before');
     const control = new ShimControl(join(root, 'faults/control'));
@@ -61,7 +61,7 @@ describe.skipIf(shim === undefined)('the shim before the calls of the system', (
     expect([readFileSync(synced, 'utf8'), readFileSync(unsynced, 'utf8')]).toEqual(['kept', 'before']);
   });
 
-  it('ends a process in the midst of a write that was to be durable', () => {
+  it('kills a process in the middle of a durable write', () => {
     const file = join(root, 'data/durable');
     const control = new ShimControl(join(root, 'faults/control'));
     control.set('diesWriting', 1);
@@ -74,7 +74,7 @@ describe.skipIf(shim === undefined)('the shim before the calls of the system', (
     control.set('diesWriting', 0);
   });
 
-  it('moves the wall clock, and not the other', async () => {
+  it('shifts the wall clock but not the monotonic clock', async () => {
     const control = new ShimControl(join(root, 'faults/control'));
     control.set('clockOffsetMs', -3_600_000);
     const program = 'process.stdout.write(JSON.stringify([Date.now(), Number(process.hrtime.bigint() / 1000000n)]))';

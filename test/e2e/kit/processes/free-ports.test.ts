@@ -4,10 +4,10 @@ import { expect, it } from 'vitest';
 import { root } from '../../../kit/project/project.ts';
 import { freePorts } from '../../../kit/processes/free-ports.ts';
 
-/** Ports that were drawn by chance alone would meet about 9 times. */
+/** Purely random ports would collide about 9 times. */
 const count = 200;
 
-it('gives no port twice, although nobody listens on it yet', async () => {
+it('never returns a port twice, even before it is bound', async () => {
   const own = [...(await freePorts(count / 2)), ...(await freePorts(count / 2))];
   const program = `
     import { freePorts } from './test/kit/processes/free-ports.ts';

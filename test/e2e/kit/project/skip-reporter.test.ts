@@ -43,7 +43,7 @@ describe('SkipReporter', () => {
     expect(status).toBe(0);
   });
 
-  it('fails the run for them under continuous integration', () => {
+  it('fails the run in CI if tests were skipped', () => {
     const { status, stderr } = run(skipping, 'true');
     expect(stderr).toMatch(/a skipped test fails the run/);
     expect(status).toBe(1);
@@ -60,7 +60,7 @@ describe('SkipReporter', () => {
     expect(stderr).toContain("FAILED: a.test.ts > c\n  expected 'c' to be 'b'");
   });
 
-  it('goes on after a failure that has no text to compare', () => {
+  it('continues after a failure whose actual value is not a string', () => {
     const { stderr } = run("it.each(['a', 'b'])('%s', () => expect(2).toBeLessThan(1));", '');
     expect(stderr).toContain('FAILED: a.test.ts > b\n  expected 2 to be less than 1');
   });

@@ -7,11 +7,11 @@ import type { AnswerCallback, ByteStream, Connect, RunningCall } from '../../../
 import type { CallExtras, ClientSockets, ClientWire, RawChannel, Reading } from '../../simulator/wire/client-wire.ts';
 import type { HostClock } from '../../simulator/wire/pipe.ts';
 
-/** What ends with a process: its connections, and its calls that are under way. */
+/** The connections and in-flight calls that die with a simulated process. */
 class Holdings {
   readonly sockets = new Set<Socket>();
   readonly calls = new Set<{ cancel(): void }>();
-  /** What was to go on in the same turn of the event loop may still ask for something: nobody is there to hear it. */
+  /** Callbacks queued in the same turn may still make requests after the process has died. */
   isOver = false;
 
   end(): void {
@@ -23,7 +23,7 @@ class Holdings {
   }
 }
 
-/** Whose work it is that runs: the library opens its connections within, and tells nobody. */
+/** Tracks the current simulated process, because grpc-js does not expose the connections that it opens. */
 const owner = new AsyncLocalStorage<Holdings>();
 
 subscribe('net.client.socket', (message) => {
@@ -35,9 +35,8 @@ subscribe('net.client.socket', (message) => {
 });
 
 /**
- * The way of the simulator's clients to real members: gRPC over sockets of this machine. A process that stands still is
- * told nothing before it goes on; the library below it still answers pings, which a process that really stood still
- * would not.
+ * Connects the simulator's clients to real members over gRPC. A paused process receives nothing until it resumes.
+ * Unlike in a real pause, grpc-js still responds to pings.
  */
 export class GrpcWire implements ClientWire {
   connector(_clientHost: string, clock: HostClock, reading: Reading = {}): ClientSockets {
@@ -52,7 +51,7 @@ export class GrpcWire implements ClientWire {
     const connect: Connect = make;
     return {
       connect,
-      // One connection for all single calls to a member: who closes it only means his call.
+      // All unary calls to a member share one connection, so closing affects only the caller's own call.
       open: (address) => {
         let shared = channels.get(address);
         if (shared === undefined) channels.set(address, (shared = make(address)));
@@ -160,7 +159,7 @@ class GrpcChannel implements RawChannel {
   }
 }
 
-/** What has come for a process, in order; held while that stands still. */
+/** Delivers a process's input in order, buffering it while the process is paused. */
 class Inbox {
   readonly #clock: HostClock;
   readonly #held: (() => void)[] = [];

@@ -4,7 +4,7 @@ import type { World } from '../../simulator/world/world-clock.ts';
 
 const nothing: Timer = { cancel: () => undefined };
 
-/** The time of this machine, for clients that the simulator otherwise runs on its own; 0 is when it was made. */
+/** Runs the simulator's clients on real time, counted from this object's creation. */
 export class RealWorld implements World {
   readonly #clock = new SystemClock();
   readonly #startMs = this.#clock.monotonicMs();
@@ -38,7 +38,7 @@ export class RealWorld implements World {
     };
   }
 
-  /** Nothing that was asked for comes any more: some of what lives in it would go on for ever. */
+  /** Cancels all scheduled callbacks, some of which would repeat forever. */
   end(): void {
     this.#isOver = true;
     for (const timer of this.#timers) timer.cancel();
@@ -53,7 +53,6 @@ export class RealWorld implements World {
     return this.setTimer(Math.max(0, dueMs - this.monotonicMs()), callback);
   }
 
-  /** Resolves after so many milliseconds. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.setTimer(ms, resolve));
   }

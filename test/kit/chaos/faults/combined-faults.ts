@@ -6,8 +6,8 @@ import { processFaults } from './process-faults.ts';
 import { shimFaults } from './shim-faults.ts';
 
 /**
- * One of each line comes, where the place can do it: a disk or a clock, a process, a link. In this order, since what
- * strikes the leader needs one.
+ * One fault is chosen from each group that the environment supports: disk or clock, process, network. The order
+ * matters, because a fault that targets the leader needs one.
  */
 const parts: readonly (readonly Fault[])[] = [
   shimFaults.filter(({ name }) => name === 'slow-disk' || name === 'clock-jump'),
@@ -29,7 +29,7 @@ async function beginAll(context: FaultContext): Promise<Injected> {
       try {
         begun.push(await pick(context.random, 'part', possible).begin(context));
       } catch (error) {
-        // What has begun may leave no majority, and so no leader to strike.
+        // The earlier faults may have broken the quorum, leaving no leader to target.
         if (!(error instanceof WaitedInVain) || begun.length === 0) throw error;
       }
     }

@@ -9,16 +9,13 @@ async function shell({ place }: FaultContext, id: string, script: string): Promi
   if (exitCode !== 0) throw new Error(`beside member ${id}: ${script}: ${output}`);
 }
 
-/** Who says this in his log, more often than before. */
+/** Counts the occurrences of `text` in each member's log. */
 async function whoSays({ place }: FaultContext, text: string): Promise<Map<string, number>> {
   const logs = await Promise.all(place.initial.map(async (id) => [id, await place.logOf(id)] as const));
   return new Map(logs.map(([id, log]) => [id, log.split(text).length - 1]));
 }
 
-/**
- * A member is ended, and started on another directory than it had; what `text` stands for must be said of it, by itself
- * or by the others. Then it has its own again.
- */
+/** Restarts a member on a different data directory, expects it or a peer to log `text`, then restores the original. */
 async function swapped(
   context: FaultContext,
   id: string,
@@ -60,7 +57,7 @@ async function swapped(
   };
 }
 
-/** Not the disk of the first member: full ones cut their logs, and its log is needed whole when the run is judged. */
+/** Never fills the first member's disk: a full disk truncates the log, and the checkers need that log in full. */
 async function fill(context: FaultContext, ids: readonly string[]): Promise<Injected> {
   const { place } = context;
   const said = 'the disk is nearly full';

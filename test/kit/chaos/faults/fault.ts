@@ -2,22 +2,21 @@ import type { RollcallClient } from '../../../../src/client/client.ts';
 import type { Random } from '../../../../src/base/random.ts';
 import type { Ability, Place } from '../places/place.ts';
 
-/** What members say of themselves. */
+/** The cluster's state as reported by its members. */
 export interface FaultView {
-  /** Resolves with who leads by the word of a majority. @throws WaitedInVain */
+  /** Resolves with the leader that a majority agrees on. @throws WaitedInVain */
   leader(timeoutMs: number): Promise<string>;
-  /** undefined where it does not answer. */
+  /** Returns undefined if the member does not respond. */
   statusOf(id: string, timeoutMs?: number): Promise<object | undefined>;
   /** Resolves once all of these follow one leader, and none is far behind. @throws WaitedInVain */
   whole(ids: readonly string[], timeoutMs: number): Promise<void>;
 }
 
-/** What a fault works with. */
 export interface FaultContext {
   readonly place: Place;
   readonly view: FaultView;
   readonly random: Random;
-  /** For orders of an operator. */
+  /** The client for admin operations. */
   readonly operator: RollcallClient;
   /** A member that has never run and may join. */
   readonly spare: () => string;
@@ -28,38 +27,38 @@ export interface FaultContext {
 
 /** A fault that has begun. */
 export interface Injected {
-  /** What was done to whom. */
+  /** Describes the fault and its targets. */
   readonly text: string;
-  /** How long it stays, ms; 0: it is over when it has begun. */
+  /** The fault's duration, or 0 if it is instantaneous. */
   readonly holdMs: number;
-  /** What shows that it really happened, seen in counters, logs or the members' own words; '' : nothing does. */
+  /** Returns evidence from counters, logs or status that the fault took effect, or '' if there is none. */
   evidence(): Promise<string>;
-  /** All is as it was before, but for what the members themselves have to catch up with. May be called again. */
+  /** Reverts the fault. The members may still need to catch up. Idempotent. */
   heal(): Promise<void>;
 }
 
 export interface Fault {
   readonly name: string;
-  /** For a person: what it is. */
+  /** A human-readable description. */
   readonly about: string;
   readonly needs?: Ability;
   /** Clusters with fewer members cannot have it. Default: 3. */
   readonly membersMin?: number;
-  /** Most members still hear each other, and clients reach them: where it is held for long, writes must go on. */
+  /** A majority stays connected and reachable, so writes must continue during a long fault. */
   readonly keepsMajority?: true;
-  /** Members beside the initial ones that it brings in. Default: 0. */
+  /** The number of extra members that the fault adds. Default: 0. */
   readonly spares?: number;
   begin(context: FaultContext): Promise<Injected>;
 }
 
-/** One of these, drawn. */
+/** Picks a random item. */
 export function pick<T>(random: Random, name: string, items: readonly T[]): T {
   const item = items[random.below(name, items.length)];
   if (item === undefined) throw new Error(`nothing to draw from for ${name}`);
   return item;
 }
 
-/** So many of these, drawn, in their order. */
+/** Picks `count` random items, preserving their order. */
 export function pickSome<T>(random: Random, name: string, items: readonly T[], count: number): T[] {
   const left = [...items];
   while (left.length > count) left.splice(random.below(name, left.length), 1);

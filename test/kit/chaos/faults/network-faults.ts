@@ -4,7 +4,7 @@ import { type Fault, type FaultContext, type Injected, minorityOf, pick, pickSom
 interface Cut {
   readonly from: string;
   readonly to: string;
-  /** Of the packets; 1: all. */
+  /** The fraction of packets to drop. */
   readonly share: number;
 }
 
@@ -63,7 +63,7 @@ function packetsIn(listing: string): number {
   return lines.reduce((sum, line) => sum + Number(line.trim().split(/\s+/)[0] ?? 0), 0);
 }
 
-/** Both ways between each of these and each of those. */
+/** Cuts every link between the two groups, in both directions. */
 function between(these: readonly string[], those: readonly string[], share: number = 1): Cut[] {
   return these.flatMap((one) =>
     those.flatMap((other) => [

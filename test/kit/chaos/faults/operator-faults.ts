@@ -2,15 +2,15 @@ import { ClientError } from '../../../../src/client/client-error.ts';
 import { waitFor } from '../../processes/process-cluster.ts';
 import { type Fault, type Injected, pick } from './fault.ts';
 
-/** How long an order may take under load, ms. */
+/** The timeout for an admin operation under load. */
 const orderMsMax = 60_000;
 
-/** It is over when it has begun: there is nothing to heal. */
+/** An instantaneous fault, with nothing to heal. */
 function done(text: string, evidence: string): Injected {
   return { text, holdMs: 0, evidence: () => Promise.resolve(evidence), heal: () => Promise.resolve() };
 }
 
-/** An operator gives an order again where it was refused for now: another change goes on, or a leader was lost. */
+/** Retries an admin operation after a temporary rejection: another change in progress, or a lost leader. */
 function untilTaken<T>(what: string, order: () => Promise<T>): Promise<T> {
   return waitFor(what, orderMsMax, async () => {
     try {

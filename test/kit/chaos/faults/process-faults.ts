@@ -1,6 +1,6 @@
 import { type Fault, type FaultContext, type Injected, minorityOf, pick, pickSome } from './fault.ts';
 
-/** Two members that were killed have so long to be back. */
+/** The recovery timeout for two killed members. */
 const backMsMax = 30_000;
 
 /** SIGKILL to all of these at once; they are started again when the fault is healed. */
@@ -24,7 +24,7 @@ function downMs({ random }: FaultContext): number {
   return 500 + random.below('down', 5_000);
 }
 
-/** Two members at a time, every two of them, and each time writes must go on without them. */
+/** Kills each pair of members in turn. Writes must continue each time. */
 async function killEachPair(context: FaultContext): Promise<Injected> {
   const { initial } = context.place;
   const pairs = initial.flatMap((one, at) => initial.slice(at + 1).map((other) => [one, other]));

@@ -7,16 +7,16 @@ function controlOf({ place }: FaultContext, id: string): ShimControl {
   return new ShimControl(must(place.controlFileOf(id), `a shim of member ${id}`));
 }
 
-/** Syncs take so long before the power goes: many writes are not durable then. */
+/** Slows syncs before a power cut, so that many writes are not yet durable. */
 const syncBeforeCutUs = 250_000;
 const noteMs = 1_000;
-/** A member that has written nothing for so long loses its power all the same. */
+/** How long to wait for a write before cutting the power anyway. */
 const writeMsMax = 5_000;
 
 /** A member ends at its first sync that fails. */
 const failureMsMax = 10_000;
 
-/** The power goes in the midst of a write: processes end, and with them all that was written and not synced. */
+/** Cuts the power during a write: processes die and unsynced data is lost. */
 async function cutPower(context: FaultContext, ids: readonly string[]): Promise<Injected> {
   const { place, random } = context;
   const controls = ids.map((id) => controlOf(context, id));

@@ -14,11 +14,11 @@ export interface ChosenPlace {
   /** For PlaceOptions. */
   readonly shim: string | undefined;
   readonly makePlace: (options: PlaceOptions) => Promise<Place>;
-  /** Removes what no Place is there for yet, or any more: for a process that is about to end. */
+  /** Removes resources that no Place owns. Call it before the process exits. */
   readonly removeAll: () => Promise<void>;
 }
 
-/** The place that was asked for is not to be had on this machine. */
+/** The requested environment is unavailable on this machine. */
 export class NoSuchPlace extends Error {}
 
 const launcher = join(import.meta.dirname, '../../../../dist/cli/launcher.cjs');

@@ -21,7 +21,7 @@ import { type ComposeService, readComposeService } from './compose-service.ts';
 import { type MemberEndpoints, memberConfiguration } from './member-configuration.ts';
 import { type Ability, endsInTime, memberNames, type Place, type PlaceOptions, type Ran } from './place.ts';
 
-/** What this process makes is known by these, also where it is stopped before it has noted what it made. */
+/** Labels identify this process's resources, even if it is stopped before it has recorded them. */
 const ownerLabel = 'rollcall.chaos';
 const madeBy = { [ownerLabel]: `${process.pid}` };
 const namePrefix = `rollcall-chaos-${process.pid}-`;
@@ -35,7 +35,7 @@ const pauseRetryMs = 100;
 
 type HostConfig = GenericContainer['hostConfig'];
 
-/** A container with what the library has no method for. */
+/** Adds container settings that testcontainers does not expose. */
 class PlacedContainer extends GenericContainer {
   readonly #more: HostConfig;
 
@@ -62,7 +62,7 @@ interface Member {
    */
   readonly holder: StartedTestContainer;
   readonly ip: string;
-  /** undefined before its first life. */
+  /** Undefined before the first start. */
   container: StartedTestContainer | undefined;
 }
 
@@ -115,7 +115,7 @@ export class ContainerPlace implements Place {
       client,
       await new Network({ nextUuid: () => `${namePrefix}${++made}` }).start(),
     );
-    // All have an end before anything is taken back: what is still being made would stay.
+    // Wait for all before cleaning up, or a container still being created would leak.
     const held = await Promise.allSettled(place.ids.map((id) => place.#hold(id)));
     const failed = held.find((result) => result.status === 'rejected');
     if (failed === undefined) return place;
@@ -168,7 +168,7 @@ export class ContainerPlace implements Place {
         await this.#containerOf(id).pause();
         return;
       } catch (error) {
-        // What waits for its disk at that moment cannot be frozen, and the engine gives up soon.
+        // A process blocked on disk I/O cannot be frozen, and Docker gives up quickly.
         if (tries === pauseTriesMax || !String(error).includes('unable to freeze')) throw error;
         await sleep(pauseRetryMs);
       }
@@ -229,7 +229,7 @@ export class ContainerPlace implements Place {
     const members = [...this.#members.values()];
     const now = { timeout: 0, removeVolumes: true };
     const failures: unknown[] = [];
-    // What cannot be removed must not keep the rest.
+    // One failed removal must not prevent the others.
     const all = async (steps: readonly Promise<unknown>[]): Promise<void> => {
       for (const step of await Promise.allSettled(steps)) if (step.status === 'rejected') failures.push(step.reason);
     };

@@ -56,7 +56,7 @@ async function remove(
   }
 }
 
-/** The library takes an image of before for the result of a build that failed: it must be gone first. */
+/** Removes the old image first: testcontainers would mistake it for the result of a failed build. */
 async function build(
   client: ContainerRuntimeClient,
   context: string,

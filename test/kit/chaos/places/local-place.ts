@@ -13,7 +13,7 @@ export interface LocalMember {
   readonly endpoints: MemberEndpoints;
   readonly httpAddress: string;
   readonly ip: string;
-  /** What stands before each command that runs in its network. */
+  /** The command prefix that enters the member's network. */
   readonly prefix: readonly string[];
 }
 
@@ -32,7 +32,7 @@ export class LocalPlace implements Place {
   readonly #onClose: () => Promise<void>;
   #closing: Promise<void> | undefined;
 
-  /** @param onClose Takes back what was made for the members, once none of them runs. */
+  /** @param onClose Cleans up the environment after all members have exited. */
   constructor(
     name: PlaceName,
     abilities: readonly Ability[],
@@ -74,7 +74,7 @@ export class LocalPlace implements Place {
     const log = openSync(this.#fileOf(id, 'log'), 'a');
     const [command = '', ...args] = [...this.#member(id).prefix, ...this.#commandOf(id)];
     const env = { ...process.env, ...this.#shimOf(id) };
-    // A group of its own: Ctrl-C on the terminal is for the run, which comes to its end in order.
+    // With a separate process group, Ctrl-C reaches only the harness, which shuts down gracefully.
     const child = spawn(command, args, { stdio: ['ignore', log, log], env, detached: true });
     closeSync(log);
     endsWithUs(child);

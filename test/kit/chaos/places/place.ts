@@ -1,35 +1,35 @@
 import type { MemberEndpoints } from './member-configuration.ts';
 import { WaitedInVain } from '../../processes/process-cluster.ts';
 
-/** What can be done to members where they run. */
+/** The kinds of fault injection that an environment supports. */
 export type Ability =
   /** Packets between members can be dropped. */
   | 'network'
   /** The disk of a member has a size that can be filled. */
   | 'small-disk'
-  /** A library before the system's calls: power loss, slow disk, jumps of the clock. */
+  /** A library that intercepts system calls to simulate power loss, slow disks and clock jumps. */
   | 'shim';
 
 export type PlaceName = 'containers' | 'namespaces' | 'processes';
 
-/** What a program beside a member has said. */
+/** The result of a program run in a member's environment. */
 export interface Ran {
   readonly exitCode: number;
   readonly output: string;
 }
 
 /**
- * Where the members of one run live: containers, processes in network namespaces, or plain processes. All that the
- * faults do goes through here, so that they are written once.
+ * The environment of a run: containers, network namespaces or plain processes. Faults use only this interface, so each
+ * is written once.
  */
 export interface Place {
   readonly name: PlaceName;
   readonly abilities: ReadonlySet<Ability>;
-  /** All members that may ever run; those behind `initial` only join. */
+  /** All members that may run. Those not in `initial` join later. */
   readonly ids: readonly string[];
   readonly initial: readonly string[];
 
-  /** Told of each life of a member before it begins. Whoever keeps a record of the run sets it. */
+  /** Called before each start of a member. Set by the run's recorder. */
   onStart: (id: string) => void;
 
   /** `host:port` by which clients on this machine reach it. */
@@ -41,9 +41,9 @@ export interface Place {
   /** For packet filters: the address that its packets to other members carry. */
   ipOf(id: string): string;
 
-  /** Begins a life of a member. It may end by itself at any time. */
+  /** Starts a member, which may exit at any time. */
   start(id: string): Promise<void>;
-  /** Ends it; resolves once it is gone. Nothing where it does not run. */
+  /** Stops the member if it is running, and waits for it to exit. */
   end(id: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void>;
   pause(id: string): Promise<void>;
   resume(id: string): Promise<void>;
@@ -55,12 +55,12 @@ export interface Place {
   dataPathOf(id: string): string;
   /** Copies its data directory into a new directory of this machine. */
   copyData(id: string, to: string): Promise<void>;
-  /** Everything that it has written to its log, over all lives. */
+  /** Returns the member's log output across all restarts. */
   logOf(id: string): Promise<string>;
   /** The file by which the shim of this member is told what to do; undefined without one. */
   controlFileOf(id: string): string | undefined;
 
-  /** Takes back what a member that is not running had not synced; resolves with the number of writes. */
+  /** Undoes a stopped member's unsynced writes, and resolves with their count. */
   undoUnsynced(id: string): Promise<number>;
 
   /** Ends and removes everything that was made. May be called at any time, and twice. */
@@ -73,9 +73,9 @@ export interface PlaceOptions {
   readonly spares: number;
   /** Files of the run on this machine: configurations, logs, control files. */
   readonly directory: string;
-  /** Of the disk of each member; undefined: that of the machine. */
+  /** The size of each member's disk. Undefined uses the host's disk. */
   readonly diskBytes: number | undefined;
-  /** What runs a member of another store, to compare with. Default: a member of ours. */
+  /** Builds the command for a member of another store, for comparison. Default: Rollcall. */
   readonly commandOf?: (own: MemberEndpoints, initial: readonly MemberEndpoints[]) => readonly string[];
   /** A shared library to load before all others; undefined: none. */
   readonly shim: string | undefined;
@@ -86,7 +86,7 @@ export function memberNames(count: number): string[] {
   return Array.from({ length: count }, (_, at) => String.fromCharCode('a'.charCodeAt(0) + at));
 }
 
-/** A member that was told to end has so long for it, ms. */
+/** The timeout for a graceful shutdown. */
 const endMsMax = 20_000;
 
 /**

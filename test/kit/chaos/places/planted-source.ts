@@ -3,18 +3,18 @@ import { join } from 'node:path';
 import { plantedBugs } from '../../simulator/mutation/planted-bugs.ts';
 import { RepositoryCopy, repositoryRoot } from '../../simulator/mutation/repository-copy.ts';
 
-/** What the image is built from besides what a copy of the repository has. */
+/** Files that the image build needs in addition to the repository copy. */
 const besides = ['Dockerfile', '.dockerignore', '.npmrc', 'package-lock.json', 'LICENSE', 'CHANGELOG.md', 'README.md'];
 
-/** How a planted fault is found. */
+/** How to detect a mutant. */
 export interface PlantedHunt {
-  /** What has to happen to members for it. */
+  /** The faults that expose the mutant. */
   readonly faults: readonly string[];
-  /** Who must complain: a cluster that is only slow to come back does not show this fault. */
+  /** The checkers that must report it. A slow recovery alone does not count as detection. */
   readonly checkers: readonly string[];
 }
 
-/** The planted faults that real members show soonest. */
+/** The mutants that are quickest to detect with real members. */
 export const plantedHunts: Readonly<Record<string, PlantedHunt>> = {
   'acknowledge-before-sync': {
     faults: ['power-all'],
@@ -27,7 +27,7 @@ export const plantedHunts: Readonly<Record<string, PlantedHunt>> = {
   'resume-off-by-one': { faults: ['kill-one', 'rolling-restart'], checkers: ['watches'] },
 };
 
-/** A copy of the repository with one of the simulator's planted faults in it, to build an image from. */
+/** Copies the repository and applies one of the simulator's mutants, for an image build. */
 export function plantedSource(name: string): RepositoryCopy {
   const bug = plantedBugs().find((one) => one.name === name);
   if (bug === undefined) throw new Error(`there is no planted fault ${name} in test/kit/simulator/mutants`);

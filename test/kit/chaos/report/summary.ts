@@ -1,6 +1,6 @@
 import type { FaultResult, RunResult } from '../run/types.ts';
 
-/** Of all runs this share may be void, unless another one is given. */
+/** The default limit on the fraction of inconclusive (void) runs. */
 export const voidShareMaxDefault = 0.05;
 
 export interface KindSummary {
@@ -16,9 +16,9 @@ export interface Summary {
   readonly violations: number;
   readonly undecided: number;
   readonly operations: number;
-  /** What one member held more at the end of a run than at its begin, at most. */
+  /** The largest resource growth of any member during a run. */
   readonly grown: { readonly bytes: number; readonly handles: number };
-  /** From the begin of a member's process until it could answer. */
+  /** Time from process start until a member serves requests. */
   readonly startMs: { readonly p50: number; readonly p99: number };
   readonly kinds: readonly KindSummary[];
   /** No violation, few enough void runs, and one that counts. */

@@ -2,10 +2,10 @@ import type { RunResult } from '../run/types.ts';
 import type { Summary } from './summary.ts';
 
 const columnsMax = 100;
-/** From nothing to the most of the run. */
+/** Chart symbols, from zero to the run's maximum. */
 const heights = ' .:-=+*#%@';
 
-/** One run as a picture in text: what succeeded over time, and below it when which fault was there. */
+/** Renders a run as a text chart of throughput, with the faults below it. */
 export function timeline({ slices, faults, durationMs }: RunResult): string {
   const columnMs = Math.max(100, Math.ceil(durationMs / columnsMax / 100) * 100);
   const columns = Array.from({ length: Math.ceil(durationMs / columnMs) }, (_, at) =>
@@ -22,7 +22,7 @@ export function timeline({ slices, faults, durationMs }: RunResult): string {
   return [`  |${row}| ${scale}`, ...spans.map((span) => `   ${span}`)].join('\n');
 }
 
-/** The same, and what was found. */
+/** Renders the timeline and the findings. */
 export function story(result: RunResult): string {
   const { voidBecause, violations } = result;
   return [
@@ -55,7 +55,7 @@ export function table({ kinds }: Summary): string {
   ].join('\n');
 }
 
-/** What a person wants to know first. */
+/** Renders the one-line summary. */
 export function verdictLine(summary: Summary): string {
   const { runs, voidRuns, violations, undecided, operations, grown, startMs, isGood } = summary;
   const parts = [

@@ -9,15 +9,15 @@ import { ChaosRun } from './chaos-run.ts';
 import { FaultDeck } from './fault-deck.ts';
 import type { RunPlan, RunResult } from './types.ts';
 
-/** About what a run takes beside its faults, and what a fault takes, ms: the last run should end in time. */
+/** Estimated overhead per run and time per fault, used to finish the last run on time. */
 const runMs = 30_000;
 const faultMs = 12_000;
-/** Where so many in a row could not even be begun, no further one is tried. */
+/** The campaign stops after this many consecutive setup failures. */
 const notBegunMax = 3;
-/** Of a disk that can be filled. */
+/** The disk size for disk-full faults. */
 const smallDiskBytes = 256 * 2 ** 20;
 
-/** Directories of runs that are under way, for a process that ends in the midst of one. */
+/** Directories of active runs, to clean up if the process exits early. */
 const directories = new Set<string>();
 process.once('exit', () => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
@@ -37,13 +37,13 @@ export interface CampaignOptions {
   readonly shim: string | undefined;
   readonly makePlace: (options: PlaceOptions) => Promise<Place>;
   readonly onProgress: (line: string) => void;
-  /** Where members leave their logs when a promise was broken; undefined: nowhere. */
+  /** Where to save the members' logs after a violation. Default: they are not saved. */
   readonly logsDirectory?: string;
-  /** Told once there is one, before members are started, and undefined after all of it is gone. */
+  /** Called with the environment before members start, and with undefined after cleanup. */
   readonly onPlace?: (place: Place | undefined) => void;
-  /** Asked between runs, and between the faults of one: it comes to its end in order. */
+  /** Polled between runs and between faults, for a graceful stop. */
   readonly isInterrupted: () => boolean;
-  /** After each run; true: no further one. */
+  /** Called after each run. Return true to stop. */
   readonly onResult: (result: RunResult) => boolean;
 }
 
@@ -62,7 +62,7 @@ export async function runCampaign(options: CampaignOptions): Promise<readonly Ru
     const faults = deck.deal(count, members);
     const result = await runOnce(options, options.seed * 1_000 + number, members, faults);
     results.push(result);
-    // A void run says nothing of those that were done in it, either.
+    // The faults of an inconclusive run count as untested.
     deck.giveBack(result.voidBecause === '' ? faults.slice(result.faults.length) : faults);
     notBegun = result.formMs === 0 ? notBegun + 1 : 0;
     if (options.onResult(result) || notBegun === notBegunMax) break;
@@ -97,7 +97,7 @@ async function runOnce(
     const run = new ChaosRun({ plan, faults, place, directory, isInterrupted, onProgress: tell });
     result = await run.run();
   } catch (error) {
-    // The runs before it count, and so may those behind it.
+    // Keep the earlier results and continue with the next run.
     result = withoutResult(plan, place, error);
   }
   onProgress(story(result));
@@ -119,7 +119,7 @@ async function runOnce(
   return result;
 }
 
-/** Members that do not form a cluster in time break a promise; what the harness could not do says nothing of them. */
+/** A bootstrap timeout is a violation. A harness failure only makes the run inconclusive. */
 function withoutResult(plan: RunPlan, place: Place | undefined, error: unknown): RunResult {
   const text = error instanceof Error ? error.message : String(error);
   const isFinding = error instanceof WaitedInVain;

@@ -30,23 +30,23 @@ const recoveryMsMax = 30_000;
 const answerMsMax = 60_000;
 /** Longer than a fault ever takes; what is left of the load at the end is called off. */
 const loadMsPerFault = 150_000;
-/** What clients do is drawn for so long at a time: a run may take many minutes. */
+/** The workload is generated in slices of this length, because a run may take many minutes. */
 const loadSliceMs = 10_000;
-/** With a majority that hears each other a write must have been acknowledged within so long before the heal. */
+/** With a connected majority, a write must be acknowledged within this time before the fault is healed. */
 const silentMsMax = 2_000;
-/** ... where the fault was held for so long, so that another leader had its time. */
+/** `silentMsMax` applies only to faults that last this long, which allows for an election. */
 const heldMsMin = 4_000;
 const pollMs = 500;
 /** Sessions that had lost their members come back meanwhile. */
 const calmMsMin = 8_500;
-/** Nothing is told any more to any watch for so long. */
+/** Watches count as idle after this long without events. */
 const silenceMs = 1_000;
 /** How often the members are looked at until nothing changes any more: leases end one after the other. */
 const settleTriesMax = 10;
-/** What a member may hold more at the end of the load than before it, however long that was. */
+/** The limit on a member's growth under load, regardless of duration. */
 const grownBytesMax = 512 * 2 ** 20;
 const grownHandlesMax = 200;
-/** Of the eight: the others fail and stand still, at times all at once, and nothing would be asked of the members. */
+/** How many of the eight clients never crash or pause, so that the members always receive requests. */
 const steadyClients = 3;
 const work = { ttlScale: 1, clients: 8, writes: 5, reads: 4, leases: 2, sessions: 4, watches: 0.5 };
 
@@ -56,7 +56,7 @@ export interface ChaosRunOptions {
   readonly place: Place;
   /** For the copy of the log; emptied at the end. */
   readonly directory: string;
-  /** Asked between two faults: the others are left out, and what was done is judged. Default: never. */
+  /** Polled between faults. If true, skips the remaining faults and checks the run so far. Default: never. */
   readonly isInterrupted?: () => boolean;
   readonly onProgress: (line: string) => void;
 }
@@ -69,7 +69,7 @@ interface Settled {
 
 const unjudged: Judgement = { violations: [], undecided: '', history: [] };
 
-/** Members under load, one fault after the other, and the verdict over what everybody was told. */
+/** Injects a series of faults into a cluster under load, then checks every response. */
 export class ChaosRun {
   readonly #options: ChaosRunOptions;
   readonly #world = new RealWorld();
@@ -83,9 +83,9 @@ export class ChaosRun {
   readonly #operator: RollcallClient;
   #spares = 0;
   #voidBecause = '';
-  /** Something was done in part, or a member has not come back: the end of the run says nothing of the others. */
+  /** A fault was only partly applied or a member did not recover, so the final state is inconclusive. */
   #isBroken = false;
-  /** When a watch was told something last. */
+  /** When a watch last received an event. */
   #watchedMs = 0;
 
   constructor(options: ChaosRunOptions) {
@@ -99,11 +99,11 @@ export class ChaosRun {
     this.#operator = new RollcallClient({ servers: this.#addresses });
   }
 
-  /** Once. The place is its owner's to close, also where this fails. */
+  /** Call only once. The caller must close the environment, even on failure. */
   async run(): Promise<RunResult> {
     const { place, plan } = this.#options;
-    // Behind a start a member may stand earlier than it did: what it had applied and not flushed it learns anew.
-    // Lives are numbered over all members.
+    // A restart may move a member back, because it must reapply unflushed entries. Starts are numbered across all
+    // members.
     let life = 0;
     place.onStart = (member) => this.#tell({ kind: 'started', member, life: ++life });
     const polling = new AbortController();
@@ -181,7 +181,7 @@ export class ChaosRun {
     this.#pace.see(this.#world.monotonicMs(), event);
   }
 
-  /** What members say of their state, all the time: each is held against the log, and each term is a new lead. */
+  /** Polls the members' states for comparison with the log. Each new term counts as a leader change. */
   async #poll(signal: AbortSignal): Promise<void> {
     let term = 0;
     while (!signal.aborted) {
@@ -237,7 +237,7 @@ export class ChaosRun {
     );
   }
 
-  /** Begins it, holds it, and heals it. undefined: it could not be done in full, and the run is over. */
+  /** Injects, holds and heals a fault. Returns undefined if that fails, which ends the run. */
   async #do(fault: Fault) {
     let injected: Injected | undefined;
     try {
@@ -257,7 +257,7 @@ export class ChaosRun {
     } catch (error) {
       this.#isBroken = true;
       const text = `${fault.name} (${injected?.text ?? 'not begun in full'}): ${reasonOf(error)}`;
-      // What a member should have done and did not is a finding; what the harness could not do is none.
+      // A member's timeout is a violation; a harness failure is not.
       if (error instanceof WaitedInVain) this.#violations.push({ checker: 'recovery', text });
       else this.#voidBecause = text;
       return undefined;
@@ -312,7 +312,7 @@ export class ChaosRun {
     };
   }
 
-  /** No more load: every call has an end, all members stand at one state, and every watch has come there. */
+  /** Stops the load, then waits until all calls finish, the members converge and every watch catches up. */
   async #settle(workload: Workload): Promise<Settled | undefined> {
     // Where a member has not come back its log cannot be held against the others.
     if (this.#isBroken) return undefined;
@@ -341,7 +341,7 @@ export class ChaosRun {
         this.#violations.push({ checker: 'progress', text: `after ${tries} looks the state still moves without load` });
         return { end, events };
       }
-      // A lease has ended meanwhile: what clients hold was told of no one moment. All else that came stays.
+      // A lease expired meanwhile, so the clients' views are from different moments. Keep all other events.
       const told = this.#record.events.splice(first).filter(({ event }) => event.kind !== 'holds');
       this.#record.events.push(...told);
     }
@@ -361,7 +361,7 @@ export class ChaosRun {
     }
   }
 
-  /** What each member has said last of what is no matter of course. */
+  /** Returns each member's last unusual log lines. */
   async #lastWords(): Promise<string> {
     const { place } = this.#options;
     const said = await Promise.all(
@@ -374,7 +374,7 @@ export class ChaosRun {
     return said.join('\n');
   }
 
-  /** undefined: it did not come, which is a violation. */
+  /** Records a violation and returns undefined on timeout. */
   async #orViolation<T>(checker: string, wait: () => Promise<T>): Promise<T | undefined> {
     try {
       return await wait();
@@ -391,7 +391,7 @@ export class ChaosRun {
     this.#violations.push({ checker: 'growth', text });
   }
 
-  /** A log that cannot be read, or ends before what was applied, is a finding and not the end of everything. */
+  /** Reports an unreadable or truncated log as a violation instead of throwing. */
   async #judgeOrSay(settled: Settled): Promise<Judgement> {
     try {
       return await this.#judge(settled);

@@ -2,8 +2,8 @@ import { SeededRandom, shuffled } from '../../../../src/base/random.ts';
 import type { Fault } from '../faults/fault.ts';
 
 /**
- * Deals faults to runs: all of them come before one comes again, in an order that the seed draws. What a cluster is too
- * small for waits for a larger one.
+ * Deals faults in seeded random order, using all before repeating any. A fault that needs more members waits for a
+ * larger cluster.
  */
 export class FaultDeck {
   readonly #faults: readonly Fault[];
@@ -15,7 +15,7 @@ export class FaultDeck {
     this.#random = new SeededRandom(seed);
   }
 
-  /** @param members Of the cluster that is to have them. */
+  /** @param members The cluster size. */
   deal(count: number, members: number): Fault[] {
     const dealt: Fault[] = [];
     const fits = ({ membersMin = 3 }: Fault): boolean => membersMin <= members;
@@ -28,7 +28,7 @@ export class FaultDeck {
     return dealt;
   }
 
-  /** What was dealt and not done comes again, behind what has not come yet. */
+  /** Returns unused faults to the bottom of the deck. */
   giveBack(faults: readonly Fault[]): void {
     this.#left.push(...faults);
   }

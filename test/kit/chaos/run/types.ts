@@ -3,13 +3,13 @@ import type { PlaceName } from '../places/place.ts';
 import type { Violation } from '../verdict/judge.ts';
 import type { Slice } from './pace.ts';
 
-/** What one run is to do: drawn from its seed alone. */
+/** The plan of a run, determined by its seed. */
 export interface RunPlan {
   readonly seed: number;
   readonly members: number;
   /** Names of faults, one after the other. */
   readonly faults: readonly string[];
-  /** What all clients together begin in a second. */
+  /** The total rate across all clients. */
   readonly actionsPerSecond: number;
 }
 
@@ -25,17 +25,17 @@ export interface FaultResult {
   readonly unavailableMs: number;
   /** When that began. */
   readonly unavailableFromMs: number;
-  /** Operations that clients began in that time: without any it says nothing of the members. */
+  /** Operations started during the downtime. If there were none, the downtime is meaningless. */
   readonly begunMeanwhile: number;
   /** Operations that succeeded in a second before it. */
   readonly rateBefore: number;
-  /** '' : nothing shows that it happened. */
+  /** Evidence that the fault took effect, or ''. */
   readonly evidence: string;
 }
 
 export interface RunResult {
   readonly plan: RunPlan;
-  /** 'nowhere': the harness could not make one. */
+  /** 'nowhere' if the environment setup failed. */
   readonly place: PlaceName | 'nowhere';
   readonly formMs: number;
   readonly durationMs: number;
@@ -47,12 +47,12 @@ export interface RunResult {
     readonly unknown: number;
   };
   readonly watchSteps: number;
-  /** Of each start of a member: until it could answer. */
+  /** The duration of each member startup. */
   readonly startsMs: readonly number[];
-  /** Why the run counts for nothing; '' : it counts. */
+  /** Why the run is inconclusive, or '' if it is valid. */
   readonly voidBecause: string;
   readonly violations: readonly Violation[];
-  /** Why no order was decided for a key; '' : all were. */
+  /** Why linearizability could not be decided for a key, or ''. */
   readonly undecided: string;
   readonly slices: readonly Slice[];
   /** See Judgement. */

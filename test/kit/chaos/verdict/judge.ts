@@ -15,7 +15,7 @@ import type { InstanceOperation } from '../../simulator/linearizability/types.ts
 import type { Observer, RunView, SimEvent } from '../../simulator/types.ts';
 import type { Recorded, RunRecord, StateReport } from './run-record.ts';
 
-/** A promise that was broken, in words. */
+/** Describes a violated guarantee. */
 export interface Violation {
   readonly checker: string;
   readonly text: string;
@@ -23,24 +23,23 @@ export interface Violation {
 
 export interface Judgement {
   readonly violations: readonly Violation[];
-  /** Why no order was decided for a key; '' : all were. */
+  /** Why linearizability could not be decided for a key, or ''. */
   readonly undecided: string;
-  /** What clients asked and were answered, for other checkers of linearizability: writeHistory. */
+  /** The clients' requests and responses, for external linearizability checkers. See writeHistory. */
   readonly history: readonly InstanceOperation[];
 }
 
 /** Enough to see what is wrong: the first is mostly the cause of the others. */
 const violationsMax = 20;
 
-/** Clocks of machines part by far less; what a member counts in ticks may run faster or slower by this. */
+/** The tolerance for a member's tick-based timing. Real clocks drift far less. */
 const clockRateMax = 1.01;
 const clockRateMin = 0.99;
 
 /**
- * Holds everything that clients were told against the committed log of one member, with the checkers of the simulator.
- * The log is given to them as a whole first: when each entry was applied nobody outside can say, so an entry counts as
- * applied when a client was first shown its revision. That lets off what is wrong by less than that delay, and accuses
- * nobody wrongly.
+ * Runs the simulator's checkers on all client responses against one member's committed log, which they get in full
+ * first. Apply times are not observable, so an entry counts as applied when a client first saw its revision. This
+ * misses errors smaller than that delay, but gives no false positives.
  */
 export function judge({ events, states }: RunRecord, log: readonly Applied[]): Judgement {
   const violations: Violation[] = [];
@@ -115,7 +114,7 @@ function shownBy(event: SimEvent): number {
   return event.kind === 'returned' && event.operation.outcome?.kind === 'ok' ? event.operation.outcome.revision : 0;
 }
 
-/** What members said of their state while they ran, against the log: equal at equal index, whoever said it. */
+/** Checks the members' reported states against the log: equal indexes must have equal states. */
 function compareStates(states: readonly StateReport[], ledger: Ledger, view: RunView): void {
   for (const { member, appliedIndex, stateHash } of states) {
     if (appliedIndex === 0 || appliedIndex > ledger.index) continue;

@@ -1,12 +1,12 @@
 import type { SimEvent } from '../../simulator/types.ts';
 
-/** Something that clients did or were told, or that was done to members, with its time. */
+/** A timestamped client event or fault. */
 export interface Recorded {
   readonly atMs: number;
   readonly event: SimEvent;
 }
 
-/** What a member said of itself once. */
+/** One status sample from a member. */
 export interface StateReport {
   readonly member: string;
   readonly appliedIndex: number;
@@ -19,7 +19,7 @@ export interface RunRecord {
   readonly states: readonly StateReport[];
 }
 
-/** Notes what clients and the harness tell, in order. */
+/** Records client and harness events in order. */
 export class EventRecord {
   readonly events: Recorded[] = [];
   readonly #now: () => number;

@@ -24,7 +24,7 @@ export function blocksOf(page: string): Block[] {
   });
 }
 
-/** The first block of a page that begins so. */
+/** Returns the page's first block that begins with `start`. */
 export function blockStarting(path: string, start: string): string {
   const found = blocksOf(readText(path)).find(({ text }) => text.startsWith(start));
   return must(found, `a block \`${start}\` in ${path}`).text;
@@ -35,13 +35,13 @@ export function commandsOf(text: string): string[] {
   return stepsOf(text).map(({ command }) => command);
 }
 
-/** Commands that stand in a sentence or a table. */
+/** Returns the commands in prose and tables. */
 export function inlineCommandsOf(page: string): string[] {
   const prose = page.replace(/^```.*?^```$/gms, '');
   return [...prose.matchAll(/`((?:npx|npm|node|docker|grpcurl) [^`]+)`/g)].map(([, command = '']) => command);
 }
 
-/** Commands stand behind `$ ` if the page shows their output; otherwise each line is one. */
+/** In a block with output, commands follow `$ `. Otherwise every line is a command. */
 export function stepsOf(text: string): Step[] {
   const lines = text.replaceAll('\\\n', '').trimEnd().split('\n');
   if (!text.startsWith('$ ')) return lines.map((command) => ({ command, output: undefined }));

@@ -18,10 +18,7 @@ const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/
 /** What a member logs if other tests take the processors. */
 const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
 
-/**
- * Does what a page says, in a directory of its own. Ports that are free stand for those of the page, which others may
- * use on this machine.
- */
+/** Runs a page's commands in a separate directory. Replaces the page's ports, which may be in use, with free ones. */
 export class Reader {
   readonly #directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
   readonly #ports = new Map<string, string>();
@@ -61,7 +58,7 @@ export class Reader {
     writeFileSync(join(this.#directory, file), this.#real(text));
   }
 
-  /** Types a command, and sees that it prints what the page shows. What goes on is left running. */
+  /** Runs a command and compares its output with the page. Long-running commands are left running. */
   async type({ command, output }: Step): Promise<void> {
     if (command.startsWith('grpcurl ')) {
       await expectGrpcurl(this.#real(command));
@@ -99,7 +96,7 @@ export class Reader {
     await expectSuccess(running);
   }
 
-  /** What the compiler says of programs in TypeScript, with the types of the package. */
+  /** Compiles TypeScript programs against the package's types, and returns the diagnostics. */
   compile(programs: readonly string[]): string {
     const files = programs.map((program, i) => {
       this.write(`compiled-${i}.mts`, program);

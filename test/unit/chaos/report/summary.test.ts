@@ -31,7 +31,7 @@ function result(unavailableMs: number, fields: Partial<RunResult> = {}): RunResu
 }
 
 describe('the summary of runs', () => {
-  it('is good without a violation, and says how long writes stood still', () => {
+  it('passes without violations, and reports write downtime', () => {
     const summary = summarize([result(100), result(300), result(200)]);
     expect(summary).toMatchObject({ isGood: true, runs: 3, operations: 300 });
     expect(summary.kinds).toMatchObject([{ name: 'kill-one', count: 3, unavailableMs: { p50: 200, p99: 300 } }]);
@@ -40,7 +40,7 @@ describe('the summary of runs', () => {
     expect(verdictLine(summary)).toContain('members start in 600 ms (p50) and 900 ms (p99)');
   });
 
-  it('is not good with a violation, nor where more than one run of twenty is void', () => {
+  it('fails on a violation, or if more than 5% of runs are inconclusive', () => {
     const bad = result(1, { violations: [{ checker: 'reads', text: 'old' }] });
     expect(summarize([result(1), bad]).isGood).toBe(false);
     const isVoid = result(1, { voidBecause: 'too slow' });
@@ -50,7 +50,7 @@ describe('the summary of runs', () => {
     expect(summarize([isVoid]).kinds).toEqual([]);
   });
 
-  it('is drawn as text and as a page that needs nothing else', () => {
+  it('renders as text and as a self-contained page', () => {
     expect(timeline(result(1)).split('\n')).toEqual([
       expect.stringMatching(/^ {2}\|\+@ +\| one column 100 ms, @ is 200 operations\/s$/),
       `   ${' '.repeat(40)}${'^'.repeat(10)} kill-one`,
@@ -60,14 +60,14 @@ describe('the summary of runs', () => {
     expect(page).not.toMatch(/(?:src|href)=/);
   });
 
-  it('lets as many runs be void as it is told, and at least one must count', () => {
+  it('allows a configurable share of inconclusive runs, but requires one valid run', () => {
     const [good, empty] = [result(100), result(100, { voidBecause: 'too slow' })];
     expect(summarize([good, empty]).isGood).toBe(false);
     expect(summarize([good, empty], 0.5).isGood).toBe(true);
     expect(summarize([empty, empty], 1).isGood).toBe(false);
   });
 
-  it('tells in text what was done where, and what was found', () => {
+  it('lists the faults, environment and findings in the text report', () => {
     const results = [result(100), result(100, { violations: [{ checker: 'leases', text: 'ended early' }] })];
     const text = textReport(summarize(results), results, 'npm run chaos -- --minutes 1');
     expect(text).toMatch(/^npm run chaos -- --minutes 1\n\nNOT GOOD: 2 runs, 1 violations/);
@@ -76,7 +76,7 @@ describe('the summary of runs', () => {
   });
 });
 
-describe('the pace of a run', () => {
+describe('throughput tracking', () => {
   it('finds the longest time without an acknowledged write', () => {
     const pace = new Pace();
     const operation = { number: 1, client: 'x', startMs: 0, endMs: 1 };

@@ -3,7 +3,7 @@ import { WaitedInVain } from '../../../kit/processes/process-cluster.ts';
 import { allFaults } from '../../../kit/chaos/faults/all-faults.ts';
 import { type CampaignOptions, runCampaign } from '../../../kit/chaos/run/campaign.ts';
 
-/** A campaign for which no place can be made. */
+/** A campaign whose environment setup always fails. */
 function campaign(error: Error, fields: Partial<CampaignOptions> = {}) {
   const lines: string[] = [];
   const results = runCampaign({
@@ -25,7 +25,7 @@ function campaign(error: Error, fields: Partial<CampaignOptions> = {}) {
 }
 
 describe('a campaign', () => {
-  it('goes on behind a run that could not be made, and ends behind three in a row', async () => {
+  it('continues after a setup failure, and stops after three in a row', async () => {
     const { lines, results } = campaign(new Error('no room'));
     const told = (await results).map(({ place, voidBecause, violations }) => ({ place, voidBecause, violations }));
     expect(told).toEqual(
@@ -34,12 +34,12 @@ describe('a campaign', () => {
     expect(lines.filter((line) => line.includes('VOID: no room'))).toHaveLength(3);
   });
 
-  it('takes members that do not form a cluster in time for a broken promise', async () => {
+  it('reports a bootstrap timeout as a violation', async () => {
     const [result] = await campaign(new WaitedInVain('no leader'), { onResult: () => true }).results;
     expect(result).toMatchObject({ voidBecause: '', violations: [{ checker: 'formation', text: 'no leader' }] });
   });
 
-  it('stops after the given number of runs, even if they are void', async () => {
+  it('stops after the given number of runs, even if they are inconclusive', async () => {
     const results = await campaign(new Error('no room'), { runsMax: 2 }).results;
     expect(results.map(({ plan }) => plan.faults.length)).toEqual([2, 2]);
   });

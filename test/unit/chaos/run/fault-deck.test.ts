@@ -3,7 +3,7 @@ import { allFaults } from '../../../kit/chaos/faults/all-faults.ts';
 import { FaultDeck } from '../../../kit/chaos/run/fault-deck.ts';
 
 describe('a deck of faults', () => {
-  it('deals every fault once before one comes again, the same ones for the same seed', () => {
+  it('deals every fault before repeating one, deterministically for a seed', () => {
     const deck = new FaultDeck(allFaults, 7);
     const dealt = Array.from({ length: allFaults.length }, () => deck.deal(1, 5)).flat();
     expect(new Set(dealt).size).toBe(allFaults.length);
@@ -11,7 +11,7 @@ describe('a deck of faults', () => {
     expect(again.deal(allFaults.length, 5)).toEqual(dealt);
   });
 
-  it('deals again what was given back, before anything comes a second time', () => {
+  it('deals returned faults again before repeating any other', () => {
     const deck = new FaultDeck(allFaults, 3);
     const [first, ...others] = deck.deal(allFaults.length - 1, 5);
     if (first === undefined) throw new Error('nothing was dealt');
@@ -20,7 +20,7 @@ describe('a deck of faults', () => {
     expect([again, others.includes(last ?? first)]).toEqual([first, false]);
   });
 
-  it('keeps what needs five members for a cluster that has them', () => {
+  it('holds back faults that need five members until a cluster is large enough', () => {
     const deck = new FaultDeck(allFaults, 1);
     const small = deck.deal(2 * allFaults.length, 3);
     expect(small.every(({ membersMin = 3 }) => membersMin <= 3)).toBe(true);

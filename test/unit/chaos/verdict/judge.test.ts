@@ -60,8 +60,8 @@ function told(): Told {
   return story;
 }
 
-describe('the verdict over a run', () => {
-  it('finds nothing wrong with what was done as it was answered', () => {
+describe('checking a run', () => {
+  it('accepts responses that match the log', () => {
     const story = told();
     story.read(2, 2);
     const { violations, undecided, history } = story.verdict();
@@ -69,20 +69,20 @@ describe('the verdict over a run', () => {
     expect(history.map(({ input }) => input.kind)).toEqual(['register', 'register', 'read']);
   });
 
-  it('finds an acknowledged write that the log has not', () => {
+  it('detects an acknowledged write missing from the log', () => {
     const story = told();
     const { violations } = story.verdict(story.log.slice(0, 1));
     expect(violations[0]).toMatchObject({ checker: 'acknowledged', text: expect.stringContaining('the log ends') });
   });
 
-  it('finds a linearizable read of before', () => {
+  it('detects a stale linearizable read', () => {
     const story = told();
     story.read(1, 1);
     const checkers = new Set(story.verdict().violations.map(({ checker }) => checker));
     expect([...checkers]).toEqual(['reads', 'linearizability']);
   });
 
-  it('finds a member that goes back, and lets one go back over its start', () => {
+  it('detects a member whose revision decreases, except across a restart', () => {
     for (const isStarted of [false, true]) {
       const story = told();
       story.read(2, 2, 'stale');
@@ -94,7 +94,7 @@ describe('the verdict over a run', () => {
     }
   });
 
-  it('finds a member whose state is another one', () => {
+  it('detects a member whose state has diverged', () => {
     const { violations } = told().verdict(undefined, 'f00d');
     expect(violations).toEqual([expect.objectContaining({ checker: 'state-hash' })]);
   });

@@ -13,7 +13,7 @@ describe('parseShowOptions', () => {
     [['once'], "'once'"],
     [['--directory'], '--directory'],
     [['--directory='], '--directory needs'],
-  ])('refuses %j', (args, named) => {
+  ])('rejects %j', (args, named) => {
     expect(() => parseShowOptions(args)).toThrow(named);
   });
 });

@@ -8,14 +8,14 @@ function printed(coloured: boolean, use: (screen: Screen) => void): string {
 }
 
 describe('Screen', () => {
-  it('puts the time before what happens, in columns', () => {
+  it('prints the time and the event in columns', () => {
     expect(printed(false, (screen) => screen.line('member a', 'leads'))).toBe(' 12.35 s    member a   leads\n');
     expect(printed(false, (screen) => screen.held('leads'))).toBe(' 12.35 s  ✓ leads\n');
     expect(printed(false, (screen) => screen.failed('nobody leads'))).toBe(' 12.35 s  ✗ nobody leads\n');
     expect(printed(false, (screen) => screen.step('1/7', 'Begin'))).toBe('\n 12.35 s  1/7  Begin\n');
   });
 
-  it('lets no text of others steer the terminal', () => {
+  it('replaces terminal control characters in external text', () => {
     expect(printed(false, (screen) => screen.line('watch', 'a\u009b31m'))).toBe(' 12.35 s    watch      a\ufffd31m\n');
   });
 
@@ -23,7 +23,7 @@ describe('Screen', () => {
     expect(printed(false, (screen) => screen.text('one\n\ntwo'))).toBe('  one\n\n  two\n');
   });
 
-  it('uses colours where it is told to, and ends each', () => {
+  it('uses colours only when enabled, and resets them', () => {
     expect(printed(true, (screen) => screen.held('leads'))).toContain('\u001b[32m✓\u001b[39m leads');
     expect(printed(false, (screen) => screen.held('leads'))).not.toContain('\u001b');
   });
@@ -50,7 +50,7 @@ describe('wantsColours', () => {
 });
 
 describe('durations', () => {
-  it('have as many digits as mean something', () => {
+  it('are rounded to significant digits', () => {
     expect([3.44, 9.99, 10, 340.4, 999, 1_000, 61_500].map(duration)).toEqual([
       '3.4 ms',
       '10.0 ms',
