@@ -14,8 +14,8 @@ import { usageOf } from './cluster/member-figures.ts';
 const help = `Usage: npm run bench -- checks [options]    (after npm run build)
 
   --instances N   default 10000
-  --kind KIND     of their checks: tcp or http (default tcp)
-  --seconds N     of each measurement (default 30)
+  --kind KIND     check type: tcp or http (default tcp)
+  --seconds N     duration of each measurement (default 30)
 `;
 
 const { values } = readOptions({

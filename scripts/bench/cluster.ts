@@ -17,13 +17,13 @@ const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'start
 const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.26)
 
   --peer etcd     measures three members of etcd too, in alternating rounds
-  --quick         2 rounds of 0.7 s; one round for what needs a filled cluster
+  --quick         2 rounds of 0.7 s; one round for rows that need a filled cluster
   --rows A,B      only these: ${groups.join(', ')}
   --million       also memory and a restart after SIGTERM with a million instances, in one round
   --rounds N      rounds of each store (default 5)
-  --seconds N     measured time of a rate, after as long a warm-up (default 3);
+  --seconds N     duration of each throughput test, and of its warm-up (default 3);
                   a member's first row has three times that warm-up
-  --instances N   in the cluster for memory and restart (default 200000)
+  --instances N   instance count for the memory and restart rows (default 200000)
   --executable F  members run this file in place of dist/
   --config LINE   a setting of Rollcall's members, such as 'consensusThread: false' or
                   'limits.callsInFlightMax: 4096'; may be repeated

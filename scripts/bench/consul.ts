@@ -9,9 +9,9 @@ import { quantile, usageOf } from './cluster/member-figures.ts';
 
 const help = `Usage: npm run bench -- consul [options]    (Linux; after npm run build)
 
-  --consul FILE     the program of a Consul server to compare with
-  --rounds N        of each, in turn (default 5)
-  --waiting N       let so many queries wait on one member of Rollcall alone, for 500 services (default 0: leave it out)
+  --consul FILE     the Consul executable to compare with
+  --rounds N        alternating rounds per store (default 5)
+  --waiting N       hold N blocking queries for 500 services on one member, Rollcall only (default 0: skip)
 `;
 
 const { values } = readOptions({

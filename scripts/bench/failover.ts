@@ -21,24 +21,24 @@ import { RollcallCluster } from './failover/rollcall-cluster.ts';
 
 const help = `Usage: npm run bench -- failover [options]    (after npm run build)
 
-  --against LIST  of rollcall,etcd (default rollcall, and etcd where it is installed)
+  --against LIST  stores to measure: rollcall,etcd (default rollcall, and etcd where it is installed)
   --kills N       SIGKILL to the leader (default 20)
   --pauses N      SIGSTOP of the leader for 1.5 to 3 s (default 5)
   --terms N       SIGTERM to the leader (default 5)
-  --nones N       nothing, to see what gaps the load has by itself (default 5)
+  --nones N       baseline rounds without a fault (default 5)
   --clients N     writing clients (default 12)
-  --lanes N       writes that each has under way (default 3)
-  --pause-ms N    mean pause of each before a write (default 4)
+  --lanes N       concurrent writes per client (default 3)
+  --pause-ms N    mean pause before each write (default 4)
   --sessions      our clients write through a session of the client library each, as services do that register
                   themselves; default: by single calls
-  --calm          the clients rest while the member that was struck starts anew, which takes less time then: more
-                  rounds an hour; what its return does to writes is not in the gaps
-  --seed N        draws moments (default 1)
-  --minutes N     stop after so long, with what was done (default 30)
-  --results FILE  add to what earlier runs have left there, and do only what is missing of the counts above:
-                  the same command again goes on where the last one has stopped
+  --calm          pause the clients while the affected member restarts: more
+                  rounds per hour, but the restart's effect on writes is not measured
+  --seed N        random seed for fault timing (default 1)
+  --minutes N     time limit; partial results are reported (default 30)
+  --results FILE  add to the results in FILE, and run only the missing rounds:
+                  repeat the command to resume
   --report FILE   write the figures as Markdown
-  --keep          leave data and logs of the members in place; so they are after a failure
+  --keep          keep the members' data and logs (always kept after a failure)
 `;
 
 const { values } = readOptions({

@@ -16,8 +16,8 @@ const help = `Usage: npm run bench -- gateway-cost [options]    (after npm run b
 Sends calls in turn through the gateway and through a plain pipe of node:http, and prints the median processor time of
 a call of each. Linux only.
 
-  --rounds N    of each (default 10)
-  --calls N     in each round (default 5000)
+  --rounds N    rounds per proxy (default 10)
+  --calls N     calls per round (default 5000)
 `;
 
 const { values } = readOptions({

@@ -12,10 +12,10 @@ import type { CallReport, Failure, Replacement } from './grpc-calls/service.ts';
 const help = `Usage: npm run bench -- grpc-calls [options]    (after npm run build)
 
 Real members, gRPC servers, and clients of grpc-js that call them. All servers are replaced, the leader is killed, the
-cluster restarts, and a quarter of the servers is killed. The exit code is 0 if only those calls failed that were under
-way to a killed server.
+cluster restarts, and a quarter of the servers is killed. The exit code is 0 if the only failed calls were in
+flight to a killed server.
 
-  --seconds N    altogether (default 180)
+  --seconds N    total duration (default 180)
   --servers N    in each of four processes (default 25)
   --callers N    in each of two processes (default 10)
 `;

@@ -19,7 +19,7 @@ import { usageOf } from './cluster/member-figures.ts';
 
 const help = `Usage: npm run bench -- sync --consul FILE [options]    (Linux; after npm run build)
 
-  --consul FILE     the program of a Consul server
+  --consul FILE     the Consul executable
   --services N      on each side, with 20 instances each (default 1000)
 `;
 

@@ -12,9 +12,9 @@ import { usageOf } from './cluster/member-figures.ts';
 const help = `Usage: npm run bench -- xds [options]    (Linux; after npm run build)
 
   --streams N     each on a connection of its own, all at one of three members (default 500)
-  --instances N   of the service that they follow (default 100)
+  --instances N   instances of the watched service (default 100)
   --changes N     in a burst (default 1000)
-  --rounds N      bursts, with and without followers in turn (default 15)
+  --rounds N      bursts, alternately with and without streams (default 15)
 `;
 const { values } = readOptions({
   options: {

@@ -19,23 +19,23 @@ import { onInterruption, positiveOption, readOptions, refuse, wholeOption } from
 const list = allFaults.map(({ name, about }) => `  ${name.padEnd(19)} ${about}`).join('\n');
 const help = `Usage: npm run chaos -- [options]
 
-Starts clusters of real members, drives them with clients, does faults to them,
-and checks what everybody was told. Ends with 0 where no promise was broken and
-enough runs count.
+Starts clusters of real members, drives them with clients, injects faults,
+and checks every response. Exits with 0 if there was no violation and
+enough runs were conclusive.
 
-  --minutes N       how long in all (default 5; at least one run is made)
+  --minutes N       total duration (default 5; at least one run is made)
   --runs N          exactly N runs, however long they take; instead of --minutes
   --members LIST    sizes of clusters, in turn (default 3,5)
-  --faults LIST     of those below, or the beginning of their names (default all)
-  --per-run N       faults one after the other in one cluster (default 4)
-  --seed N          draws faults, victims and what clients do (default 1)
+  --faults LIST     names or prefixes from the list below (default all)
+  --per-run N       consecutive faults per cluster (default 4)
+  --seed N          random seed for faults, targets and workload (default 1)
   --place NAME      containers, namespaces or processes (default: the first of
                     these that works here)
-  --rate N          operations that clients begin in a second (default 250)
-  --void-max N      per cent of the runs that may be void; one must count in any
-                    case (default 5)
-  --planted LIST    builds members with these faults of test/kit/simulator/mutants, one
-                    after the other, and ends with 0 where each was found; "all":
+  --rate N          client operations per second (default 250)
+  --void-max N      percentage of runs that may be inconclusive; at least one
+                    must be conclusive (default 5)
+  --planted LIST    builds members with these mutants from test/kit/simulator/mutants, one
+                    after the other, and exits with 0 if all are detected; "all":
                     those that real members show soonest. Only in containers
   --report DIR      report.html, report.json, report.txt and the histories go
                     here (default .rollcall/chaos)

@@ -4,8 +4,8 @@ import { runWireCase } from '../../test/kit/fuzz/wire-case.ts';
 
 const help = `Usage: node --import tsx scripts/test/fuzz-wire.ts [options]
 
-  --minutes M    stop after so long (default 30)
-  --seed N       of the first connection (default 1)
+  --minutes M    time limit (default 30)
+  --seed N       seed of the first connection (default 1)
 `;
 
 const { values } = readOptions({

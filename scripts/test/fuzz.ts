@@ -19,8 +19,8 @@ const help = `Usage: node --import tsx scripts/test/fuzz.ts [options]    (after 
   --requests N     how many are sent (default 1000000)
   --seed N         0 to ${seedMax}; the same seed sends the same cases (default 1)
   --only K[-L]     only the case K, or those from K to L, of this seed
-  --minutes M      stop after so long (default 60)
-  --lanes N        cases at once (default 96)
+  --minutes M      time limit (default 60)
+  --lanes N        concurrent cases (default 96)
   --settle-s N     how long the members rest before their memory is read (default 75)
   --report FILE    write the figures as Markdown
   --keep           leave data and logs of the members in place

@@ -13,10 +13,10 @@ const help = `Usage: node --import tsx scripts/test/lease-loop.ts [options]    (
 
   --leases N      default 50000
   --rounds N      changes of the leader, kills and pauses in turn (default 20)
-  --left N        leases that are left to end in each round (default 500)
+  --left N        leases left to expire in each round (default 500)
   --ttl-s N       time to live of a lease (default 10)
-  --seed N        draws the leases that are left (default 1)
-  --minutes N     stop after so long, with what was done (default 30)
+  --seed N        random seed for choosing those leases (default 1)
+  --minutes N     time limit; partial results are reported (default 30)
   --report FILE   write the figures as Markdown
   --keep          leave data and logs of the members in place
 `;
