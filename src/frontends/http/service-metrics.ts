@@ -33,7 +33,7 @@ const metrics: readonly Metric<ServiceCount>[] = [
   },
   {
     name: 'rollcall_service_degraded',
-    help: '1 while no instance is callable, so clients get those excluded only by a failing check.',
+    help: '1 while no instance is callable, so clients get those with failing checks.',
     valueOf: ({ degraded }) => (degraded ? 1 : 0),
   },
 ];

@@ -92,7 +92,7 @@ export class WireServer implements Wire {
     if (refusal !== undefined) return this.#refuse(stream, refusal);
     // Compression would allow decompression bombs, and requests are small anyway.
     if (encoding !== 'identity') {
-      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not taken' });
+      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
     }
     const method = this.#methods.get(path);
     if (method === undefined) {
