@@ -1,4 +1,4 @@
-// Tools such as grpcurl link what reflection gives them, and refuse what protoc would not have made.
+// Tools such as grpcurl link the descriptors from reflection, and reject any that protoc would not produce.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,7 @@ function definedIn(): Map<string, string> {
   return defined;
 }
 
-/** What protoc makes of a public file of `proto/`. */
+/** Compiles a public file in `proto/` with protoc. */
 function compiled(name: string): File {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-protoc-'));
   try {
@@ -41,20 +41,20 @@ function compiled(name: string): File {
   }
 }
 
-/** What a tool links a message by: its fields, and the same of those within it. */
+/** The parts of a message that matter for linking: its fields and nested types. */
 function shapeOf({ name, field = [], nestedType = [], options }: Message): unknown {
   const fields = field.map((one) => [one.name, one.number, one.label, one.type, one.typeName ?? '']);
   return { name, isEntry: options?.mapEntry ?? false, fields, nested: nestedType.map(shapeOf) };
 }
 
-describe('the files that reflection gives', () => {
-  it('are the public ones, by their names', () => {
+describe('reflection file descriptors', () => {
+  it('include the public proto files', () => {
     expect(files.map(({ name }) => name)).toEqual(
       expect.arrayContaining(['rollcall/v1/cluster.proto', 'rollcall/v1/instance.proto', 'rollcall/v1/registry.proto']),
     );
   });
 
-  it('have the messages that errors carry, so that tools can show them', () => {
+  it('include the error detail messages, so that tools can show them', () => {
     expect([...definedIn()]).toEqual(
       expect.arrayContaining([
         ['.google.rpc.ErrorInfo', 'google/rpc/error_details.proto'],
@@ -64,7 +64,7 @@ describe('the files that reflection gives', () => {
     );
   });
 
-  it('name each type in full, of their own or of a file that they import', () => {
+  it('use fully qualified type names from the same or an imported file', () => {
     const defined = definedIn();
     const lost: string[] = [];
     let seen = 0;
@@ -92,7 +92,7 @@ describe('the files that reflection gives', () => {
     });
   });
 
-  it('have the messages, enums and methods that protoc gives them', (context) => {
+  it('match the messages, enums and methods from protoc', (context) => {
     if (spawnSync('protoc', ['--version']).status !== 0) context.skip('needs protoc');
     const shapesOf = ({ messageType = [], enumType = [], service = [] }: File): unknown => ({
       messages: messageType.map(shapeOf),

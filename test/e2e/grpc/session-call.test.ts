@@ -51,7 +51,7 @@ function closeDelayPassed(): Promise<void> {
 }
 
 describe('a Session stream', () => {
-  it('opens with the first message, hands the others on, and sends what it is answered', async () => {
+  it('opens on the first message, forwards the rest, and sends the responses', async () => {
     harness = await Harness.start();
     const stream = harness.client().bidi('Session');
     const drained = drainedStream(stream);
@@ -86,7 +86,7 @@ describe('a Session stream', () => {
     expect(harness.observer.calls).toMatchObject([{ method: 'Session', outcome: 'OK' }]);
   });
 
-  it('must begin with open, and has only one', async () => {
+  it('requires exactly one open message, at the start', async () => {
     harness = await Harness.start();
     const first = harness.client().bidi('Session');
     first.write(Buffer.from(ping(1)));
@@ -111,7 +111,7 @@ describe('a Session stream', () => {
     expect(await refusalOf(stream)).toEqual(['UNKNOWN_SESSION', '']);
   });
 
-  it('leaves the session alone where the client cancels, though its library closes its side first', async () => {
+  it('keeps the session if the client cancels, although its library half-closes first', async () => {
     harness = await Harness.start();
     const stream = harness.client().bidi('Session');
     ask(stream, { open: { ttlMs: 10_000 } });
@@ -124,7 +124,7 @@ describe('a Session stream', () => {
     expect(session.halfClosed).toBe(false);
   });
 
-  it('leaves the session alone where a reset comes some time behind the half-close', async () => {
+  it('keeps the session if a reset follows shortly after the half-close', async () => {
     const delay = holdTimers(300);
     harness = await Harness.start({ sessionCloseDelayMs: 300 });
     const { session: connection, stream } = openRaw(harness.port, 'Session');
@@ -140,7 +140,7 @@ describe('a Session stream', () => {
     connection.destroy();
   });
 
-  it('leaves the session alone where the client says that it leaves, and never resets the stream', async () => {
+  it('keeps the session if the client sends leave and never resets the stream', async () => {
     harness = await Harness.start();
     const stream = harness.client().bidi('Session');
     const drained = drainedStream(stream);
@@ -153,7 +153,7 @@ describe('a Session stream', () => {
     expect([session.closed, session.halfClosed]).toEqual([true, false]);
   });
 
-  it('leaves the session alone where the connection breaks', async () => {
+  it('keeps the session if the connection breaks', async () => {
     harness = await Harness.start();
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.write(framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()));
@@ -164,7 +164,7 @@ describe('a Session stream', () => {
     expect(session.halfClosed).toBe(false);
   });
 
-  it('leaves the session alone where the process of its client is killed', async () => {
+  it('keeps the session if the client process is killed', async () => {
     harness = await Harness.start();
     const open = framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()).toString('hex');
     const program = `
@@ -185,7 +185,7 @@ describe('a Session stream', () => {
     expect(session.halfClosed).toBe(false);
   });
 
-  it('is not read while its session is full, and goes on where there is room', async () => {
+  it('pauses reading while its session is full, then resumes', async () => {
     harness = await Harness.start();
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.write(framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()));
@@ -202,7 +202,7 @@ describe('a Session stream', () => {
     connection.destroy();
   });
 
-  it('is not read while the client does not read its answers', async () => {
+  it('pauses reading while the client does not read its responses', async () => {
     harness = await Harness.start({ sessionUnsentMax: 4 });
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.pause();
@@ -224,7 +224,7 @@ describe('a Session stream', () => {
     connection.destroy();
   });
 
-  it('ends where the client does not read what its session is told, and leaves the session to its time', async () => {
+  it('ends if the client does not read notifications, and leaves the session to its TTL', async () => {
     harness = await Harness.start();
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.pause();

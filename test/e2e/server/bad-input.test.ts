@@ -1,5 +1,4 @@
-// Whatever clients send to a real member: it is refused by the field's name, ends nothing but its own call, and leaves
-// no memory behind.
+// A real member rejects bad input with the field name, fails only that call, and leaks no memory.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +37,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** On a connection of its own. */
+/** Creates a client with its own connection. */
 function connect(): RawClient {
   const { client } = must(cluster.members[0], 'the member');
   const grpc = new Client(`127.0.0.1:${client}`, credentials.createInsecure(), {
@@ -51,7 +50,7 @@ function connect(): RawClient {
   return made;
 }
 
-/** How the member answers one request; undefined: with OK, or for a stream with a message. */
+/** Returns the error for one request, or undefined for OK or a stream message. */
 function answer(client: RawClient, method: Method, bytes: Uint8Array): Promise<ServiceError | undefined> {
   if (!method.streams) {
     return client.unary(method.path, bytes, { deadline: Date.now() + 10_000 }).then(
@@ -76,7 +75,7 @@ function answer(client: RawClient, method: Method, bytes: Uint8Array): Promise<S
   });
 }
 
-/** Works through the list, `lanes` at once, so that a failure is told with its place in the list. */
+/** Processes the list with `lanes` concurrent workers, so that a failure is reported with its position. */
 async function each<T>(list: readonly T[], work: (one: T) => Promise<void>): Promise<void> {
   let next = 0;
   const lane = async (): Promise<void> => {
@@ -85,7 +84,7 @@ async function each<T>(list: readonly T[], work: (one: T) => Promise<void>): Pro
   await Promise.all(Array.from({ length: lanes }, lane));
 }
 
-/** Of the member's process, as the kernel counts it. */
+/** The resident memory of the member process. */
 function residentBytes(): number {
   const pid = must(cluster.pidOf('a'), 'the process of the member');
   const line = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
@@ -108,7 +107,7 @@ describe('a request with one bad field', () => {
   for (const method of methods) {
     const own = all.filter((one) => one.method === method);
     if (own.length === 0) continue;
-    it(`is refused by the field's name: ${method.name}, ${own.length} ways`, async () => {
+    it(`is rejected with the field name: ${method.name}, ${own.length} cases`, async () => {
       const client = connect();
       const wrong: string[] = [];
       await each(own, async ({ bytes, field, what }) => {
@@ -122,7 +121,7 @@ describe('a request with one bad field', () => {
     });
   }
 
-  // The edges of each bound are test/integration/api/parse-bounds.test.ts; here that the parsers stand where the bytes arrive.
+  // The parser tests cover the edges of each limit. This checks that the parsers are applied to real requests.
   const { v1 } = rollcall;
   const over: readonly (readonly [field: string, method: string, bytes: Uint8Array])[] = [
     ['instance.id', 'Register', registerBytes('a'.repeat(257))],
@@ -156,7 +155,7 @@ describe('a request with one bad field', () => {
     ['request', 'Status', Buffer.alloc(mib + 1)],
   ];
 
-  it('is refused by name over each kind of bound', async () => {
+  it('is rejected with the field name for each kind of limit', async () => {
     const client = connect();
     for (const [field, name, bytes] of over) {
       const method = must(
@@ -174,7 +173,7 @@ describe('a request with one bad field', () => {
 });
 
 describe('garbage in place of a request', () => {
-  it('never gets an answer that blames the member', async () => {
+  it('never causes an internal error', async () => {
     const random = new SeededRandom(1);
     const client = connect();
     const counts = new Map<number | undefined, number>();
@@ -187,19 +186,19 @@ describe('garbage in place of a request', () => {
       const error = await answer(client, method, bytes);
       counts.set(error?.code, (counts.get(error?.code) ?? 0) + 1);
       if (error === undefined || sound.has(error.code)) {
-        // A typed refusal says which of the closed list of reasons it is.
+        // A typed rejection carries one of the documented reasons.
         if (error === undefined || detailsOf(error).errorInfo?.domain === 'rollcall') return;
       }
       wrong.push(`${method.name} ${Buffer.from(bytes).toString('hex')}: ${error.code} ${error.details}`);
     });
     expect(wrong).toEqual([]);
-    // Both kinds were met: most is refused, and some damage leaves a request.
+    // Both outcomes occur: most inputs are rejected, but some corrupted requests are still valid.
     expect(counts.get(status.INVALID_ARGUMENT) ?? 0).toBeGreaterThan(1_000);
     expect(counts.get(undefined) ?? 0).toBeGreaterThan(50);
     await stillServes();
   });
 
-  it('is told apart from a stream that is cut off, and ends only its own call', async () => {
+  it('is distinguished from a truncated stream, and fails only its own call', async () => {
     const { client: port } = must(cluster.members[0], 'the member');
     const whole = Buffer.from(must(methods[0], 'Register').valid);
     for (const [length, sent] of [
@@ -226,10 +225,10 @@ describe('garbage in place of a request', () => {
 });
 
 describe('after a flood of bad input', () => {
-  it('the member serves, and holds no memory of it', async (context) => {
+  it('the member still serves and has leaked no memory', async (context) => {
     if (process.platform !== 'linux') context.skip('reads the memory of a process from /proc, which only Linux has');
     const sentBytes = 256 * mib;
-    // What the flood is made of, once: the heap and the buffers have then grown as far as a working member's do.
+    // Warm up, so that the heap and buffers reach their working size.
     await flood(32 * mib);
     const before = residentBytes();
     await flood(sentBytes);
@@ -246,7 +245,7 @@ describe('after a flood of bad input', () => {
     await stillServes();
   });
 
-  it('its log blames nobody, and its metrics count the refusals', async () => {
+  it('the log has no errors, and the metrics count the rejections', async () => {
     expect(errorLines()).toEqual([]);
     const { http } = must(cluster.members[0], 'the member');
     const metrics = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
@@ -258,7 +257,7 @@ describe('after a flood of bad input', () => {
 });
 
 describe('watches of one connection', () => {
-  it('are 1,000 over all its streams, and another connection has its own', async () => {
+  it('are limited to 1,000 across its streams, independently of other connections', async () => {
     const client = connect();
     const ends: string[] = [];
     let snapshots = 0;
@@ -287,7 +286,7 @@ describe('watches of one connection', () => {
   });
 });
 
-/** What a request may be answered with whose form is right, or is not. */
+/** Acceptable status codes for an arbitrary request. */
 const sound: ReadonlySet<number> = new Set([
   status.INVALID_ARGUMENT,
   status.NOT_FOUND,
@@ -317,7 +316,7 @@ function damaged(valid: Uint8Array, random: SeededRandom): Uint8Array {
   }
 }
 
-/** Requests of 1 MiB, each of another kind that costs as much as a bad request can. */
+/** Sends several kinds of worst-case invalid requests of 1 MiB each. */
 async function flood(totalBytes: number): Promise<void> {
   const room = apiBounds.requestBytesMax - 16;
   const instance = (bytes: Uint8Array): Uint8Array => new WireWriter().bytesPresent(1, bytes).finish();

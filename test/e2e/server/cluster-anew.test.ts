@@ -21,7 +21,7 @@ async function readUntil(watch: Watch, id: string): Promise<string[]> {
   return kinds;
 }
 
-/** A command of the program that goes on; what it says is gathered. */
+/** Starts a long-running command and collects its output. */
 function running(
   servers: readonly string[],
   ...args: readonly string[]
@@ -42,7 +42,7 @@ async function ended(child: ChildProcess): Promise<void> {
   await gone;
 }
 
-/** An instance that a process of its own keeps. */
+/** Registers an instance from a separate process. */
 async function kept(servers: readonly string[], id: string) {
   const client = new RollcallClient({ servers });
   const session = client.openSession({ ttlMs: 30_000 });
@@ -50,7 +50,7 @@ async function kept(servers: readonly string[], id: string) {
   return { client, session };
 }
 
-it('tells watches, sessions and leases when their cluster was begun anew at the same addresses', async () => {
+it('notifies watches, sessions and leases when their cluster is recreated at the same addresses', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-anew-'));
   const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
   const client = new RollcallClient({ servers: cluster.clientAddresses });

@@ -7,7 +7,7 @@ import { launcher, type ProcessCluster, waitFor } from '../../kit/processes/proc
 
 const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 80 }];
 
-/** What a command has answered. */
+/** The result of a command. */
 export interface Ended {
   readonly code: number;
   readonly said: string;
@@ -35,7 +35,7 @@ export class ClusterUsers {
     this.#lost = new Promise((resolve) => lock.lost.addEventListener('abort', resolve));
   }
 
-  /** Registers `count` instances, which last. */
+  /** Registers `count` persistent instances. */
   static async of(cluster: ProcessCluster, count: number): Promise<ClusterUsers> {
     const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
     await client.openSession({ ttlMs: 10_000 }).register({ service: 'kept', id: 'one', endpoints });
@@ -54,7 +54,7 @@ export class ClusterUsers {
     while (this.#watch.instances.size !== count) await this.#watch.next();
   }
 
-  /** They go on with another cluster, which has so many of the instances. */
+  /** Checks that the clients continue on a new cluster that has `count` of the instances. */
   async goOn(count: number): Promise<void> {
     const voters = async (): Promise<string> => {
       const { members } = await this.client.cluster.members();

@@ -1,5 +1,4 @@
-// A member ends as a whole, and says why, when its consensus thread cannot go on; with both sides on one thread, the
-// same.
+// A member exits and reports why when consensus fails, with or without a separate consensus thread.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -35,7 +34,7 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
     return { code: ended.status, output: ended.stdout + ended.stderr };
   }
 
-  it('says that another process listens where its peers would reach it', async () => {
+  it('reports that its peer port is in use', async () => {
     const other = createServer();
     other.listen(plan.peer, '127.0.0.1');
     await once(other, 'listening');
@@ -45,7 +44,7 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
     expect(output).toMatch(/cannot listen: listen EADDRINUSE.*Is another member running here\?/);
   });
 
-  it('ends by file, offset and both values where its log is older than its state', async () => {
+  it('exits with file, offset and both values if its log is older than its state', async () => {
     cluster.start('a');
     await cluster.leader(50_000);
     // By itself a leader begins its term, raises the feature level, and draws the first id of a lease.
@@ -73,8 +72,8 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
   });
 });
 
-describe('a consensus thread that ends by itself', () => {
-  it('is told as what the member cannot go on without', () => {
+describe('a consensus thread that exits unexpectedly', () => {
+  it('is reported as a fatal error', () => {
     const program = `
       import { startConsensusThread } from '${root}/src/server/consensus-thread.ts';
       import { SystemClock } from '${root}/src/base/system-clock.ts';

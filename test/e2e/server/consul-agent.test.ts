@@ -52,8 +52,8 @@ afterAll(async () => {
   await dev.kill();
 });
 
-describe("a service that is registered through Consul's interface", () => {
-  it('can be called once its owner has said that it works, until it says otherwise', async () => {
+describe('a service registered through the Consul API', () => {
+  it('is callable while its owner reports it as passing', async () => {
     const stock = {
       Name: 'Stock',
       ID: 'stock/1',
@@ -80,7 +80,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await get('health/service/stock')).toEqual([]);
   });
 
-  it('is called once its HTTP check passes, which members send to its own address', async () => {
+  it('is callable once the HTTP check of its own address passes', async () => {
     let status = 503;
     const seen = new Set<string>();
     const server = createServer((request, response) => {
@@ -101,7 +101,7 @@ describe("a service that is registered through Consul's interface", () => {
     server.close();
   });
 
-  it('is not called before each of its checks has passed, whatever its owner says of one', async () => {
+  it('is not callable until all its checks pass, even if its TTL check does', async () => {
     const checks = [
       { CheckID: 'own', TTL: '60s' },
       { CheckID: 'refused', TCP: '127.0.0.1:9', Interval: '1s' },
@@ -113,7 +113,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await put('agent/service/deregister/late')).toEqual(done);
   });
 
-  it('is one for each address, and moves with its id on one machine', async () => {
+  it('has one instance per address, and moves with its id on the same machine', async () => {
     const web = { name: 'web', id: 'web', port: 80, check: { ttl: '60s', status: 'passing' } };
     for (const address of ['10.0.0.1', '10.0.0.2']) await put('catalog/register', onNode(address, { ...web, address }));
     expect(await callable('web')).toEqual(
@@ -142,7 +142,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await call('GET', 'agent/health/service/name/mail?format=text')).toEqual({ status: 200, body: 'passing' });
   });
 
-  it('may have no port: it is listed with its address, and nobody calls it', async () => {
+  it('is listed but not callable if it has no port', async () => {
     expect(await put('agent/service/register', { Name: 'Night_Job', Address: '127.0.0.1' })).toEqual(done);
     const service = { Service: 'Night_Job', Address: '127.0.0.1', Port: 0 };
     expect(await get('health/service/Night_Job?passing')).toMatchObject([{ Service: service }]);
@@ -158,7 +158,7 @@ describe("a service that is registered through Consul's interface", () => {
     });
   });
 
-  it('does not count beside a later registration of its address and port, until that has left', async () => {
+  it('is hidden while a later registration has the same address and port', async () => {
     const ids = async (): Promise<readonly string[]> => (await callable('moved')).map((one) => one.split(' ')[0] ?? '');
     const moved = { Name: 'moved', Address: '127.0.0.1', Port: 4, Check: { TTL: '60s', Status: 'passing' } };
     for (const ID of ['first', 'second']) await put('agent/service/register', { ...moved, ID });
@@ -173,7 +173,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await ids()).toEqual(['second@127.0.0.1']);
   });
 
-  it('follows another service of its machine by an alias check', async () => {
+  it('mirrors another service on its machine through an alias check', async () => {
     const follower = { Name: 'proxy', Port: 2, Check: { AliasService: 'main' } };
     expect(await put('agent/service/register', follower)).toEqual(done);
     expect(await callable('proxy')).toEqual([]);
@@ -188,7 +188,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await callable('proxy')).toEqual([]);
   });
 
-  it('says that nobody runs its check, until its owner reports', async () => {
+  it('shows that its script check is not run, until its owner reports', async () => {
     const script = { Args: ['true'], Interval: '10s' };
     expect(await put('agent/service/register', { Name: 'job', Port: 1, Check: script })).toEqual(done);
     const check = { Type: 'script', Status: 'critical', Output: containing('runs no checks of the kind script') };
@@ -198,7 +198,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await callable('job')).toHaveLength(1);
   });
 
-  it('is refused with the field and the reason if something is wrong with it', async () => {
+  it('is rejected with the field and reason if it is invalid', async () => {
     const wrong = (body: unknown, text: string): Promise<void> =>
       expect(put('agent/service/register', body)).resolves.toEqual({ status: 400, body: containing(text) });
     await wrong('{', 'decode failed');
@@ -217,7 +217,7 @@ describe("a service that is registered through Consul's interface", () => {
     expect(await call('GET', 'catalog/node/nothing')).toEqual({ status: 200, body: null });
   });
 
-  it('is taken while its member still starts, as is every other call: many programs call only once', async () => {
+  it('accepts calls while the member is starting, since many clients do not retry', async () => {
     const first = await freeRow(4);
     const starting = startDev(first);
     const at = `http://127.0.0.1:${first + 3}/v1`;

@@ -12,7 +12,7 @@ let server: string;
 let client: RollcallClient;
 const scratch = new Scratch();
 
-/** Chosen by Go's locks and semaphores: a number of JavaScript rounds it. */
+/** The flags used by Go's locks and semaphores. A JavaScript number would round them. */
 const flagsOfGo = '3304740253564472344';
 const containing = (text: string): string => expect.stringContaining(text) as string;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
@@ -58,7 +58,7 @@ afterAll(async () => {
 });
 
 describe('sessions', () => {
-  it('are shown as they were opened, renewed and destroyed', async () => {
+  it('can be created, read, renewed and destroyed', async () => {
     const { body: empty } = await put('session/create');
     const { ID: id } = empty as { ID: string };
     const fromPython = { name: 'job', node: 'db-1', lock_delay: 0.5, ttl: '15.0s', behavior: 'delete', checks: [] };
@@ -81,7 +81,7 @@ describe('sessions', () => {
     }
   });
 
-  it('read each form of a lock delay', async () => {
+  it('accept every lock delay format', async () => {
     const delays = { '15s': 15e9, '0.001s': 1e6, '5m': 60e9 };
     for (const [LockDelay, nanoseconds] of [...Object.entries(delays), [2, 2e9], [2e9, 2e9], [null, 15e9]]) {
       const id = await open({ LockDelay });
@@ -90,7 +90,7 @@ describe('sessions', () => {
     }
   });
 
-  it('say what is wrong with a request', async () => {
+  it('reject invalid requests with a reason', async () => {
     const wrong = [{ TTL: '9s' }, { TTL: '25h' }, { TTL: 'soon' }, { Behavior: 'x' }, { LockDelay: 'x' }, { Name: 1 }];
     for (const session of wrong) {
       const [name = ''] = Object.keys(session);
@@ -111,7 +111,7 @@ describe('a key', () => {
     expect(held.text).toContain(`"Flags":${flagsOfGo},`);
     expect(held.body).toMatchObject([{ LockIndex: 1, Session: a, Value: base64('a') }]);
     expect((await get('kv/lock/1?pretty')).text).toContain(`"Flags": ${flagsOfGo},`);
-    // A write without a session leaves the key to it, and so does one of Rollcall, which knows nothing of flags.
+    // The session keeps the key after a write without a session, and after a native write, which has no flags.
     expect((await put(`kv/lock/1?flags=${flagsOfGo}`, 'plain')).body).toBe(true);
     await client.config.put('lock/1', 'native');
     const written = await get('kv/lock/1');
@@ -131,7 +131,7 @@ describe('a key', () => {
     expect((await get('kv/lock/1')).status).toBe(404);
   });
 
-  it('is no setting: exports leave it out, and a restore does so if it was held', async () => {
+  it('used as a lock is omitted from exports, and from a restore if it was held', async () => {
     const id = await open();
     await put(`kv/e/leader?acquire=${id}`, 'host-1');
     await put(`kv/e/semaphore?flags=${flagsOfGo}`, '{}');
@@ -148,7 +148,7 @@ describe('a key', () => {
     await put(`session/destroy/${id}`);
   });
 
-  it('is given to nobody for the lock delay of an ended session, but at once after a release', async () => {
+  it('is blocked for the lock delay after its session ends, but not after a release', async () => {
     const [a, b] = [await open({ LockDelay: '60s' }), await open()];
     for (const key of ['kept', 'released']) await put(`kv/delay/${key}?acquire=${a}`);
     expect((await put(`kv/delay/released?release=${a}`)).body).toBe(true);
@@ -157,7 +157,7 @@ describe('a key', () => {
     expect((await put(`kv/delay/kept?acquire=${b}`)).body).toBe(false);
   });
 
-  it('refuses a session that does not live, and conditions that exclude each other', async () => {
+  it('rejects an invalid session and conflicting conditions', async () => {
     const id = await open();
     await put(`session/destroy/${id}`);
     for (const session of [id, 'zz', '']) {
@@ -177,7 +177,7 @@ describe('a transaction', () => {
   const kv = (verb: string, key: string, rest: object = {}): object => ({ KV: { Verb: verb, Key: key, ...rest } });
   const valueOf = (text: string): object => ({ Value: base64(text) });
 
-  it('makes all operations at one revision, and reads what it has written', async () => {
+  it('applies all operations at one revision, and reads its own writes', async () => {
     const session = await open();
     const place = `"key":"t/1","session":"${session}"`;
     const lock = `{"kv":{"verb":"lock",${place},"value":"${base64('one')}","flags":${flagsOfGo}}}`;
@@ -218,7 +218,7 @@ describe('a transaction', () => {
     expect((await get('kv/t/?recurse')).status).toBe(404);
   });
 
-  it('changes nothing if one operation fails, and names each that does', async () => {
+  it('changes nothing if an operation fails, and reports each failure', async () => {
     await put('kv/u', 'before');
     const { index } = await get('kv/u');
     const operations = [
@@ -239,7 +239,7 @@ describe('a transaction', () => {
     expect(await get('kv/u')).toMatchObject({ index, body: [{ Value: base64('before') }] });
   });
 
-  it('says what it does not read', async () => {
+  it('rejects malformed or unsupported input with a reason', async () => {
     const wrong: readonly (readonly [unknown, number, string])[] = [
       ['{', 400, 'decode'],
       [{}, 400, 'list'],

@@ -1,4 +1,4 @@
-// Makes the same calls as to a Consul server, whose answers are in test/e2e/consul/recorded.
+// Replays calls whose responses from a real Consul server are in test/e2e/consul/recorded.
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { play, type RecordedCall } from '../../kit/processes/recorded-calls.ts';
@@ -20,7 +20,7 @@ beforeAll(async () => {
 
 afterAll(() => dev.kill());
 
-it.each(readdirSync(directory))('answers as Consul does: %s', async (file) => {
+it.each(readdirSync(directory))('responds like Consul: %s', async (file) => {
   const calls = JSON.parse(readFileSync(new URL(file, directory), 'utf8')) as readonly RecordedCall[];
   const answers = await play(url, calls);
   const comparison = new Comparison(wanted);
@@ -28,6 +28,6 @@ it.each(readdirSync(directory))('answers as Consul does: %s', async (file) => {
   expect(calls.flatMap((call, i) => comparison.differences(call, answers[i] ?? { status: 0 }))).toEqual([]);
 });
 
-it('has no other answer that is wanted and never comes', () => {
+it('has no unused entry in the list of intended differences', () => {
   expect(wanted.filter((each) => comparisons.every(({ unused }) => unused.includes(each)))).toEqual([]);
 });

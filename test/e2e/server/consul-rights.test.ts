@@ -1,4 +1,4 @@
-// Rights to services in Consul's interface, on a real member. Those to keys and sessions are in access.test.ts.
+// Service permissions in the Consul API, on a real member. access.test.ts covers keys and sessions.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +41,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it("each path of Consul's interface asks for the rights of its services", async () => {
+it('each Consul API path checks the permissions for its services', async () => {
   const db = { Name: 'db', ID: 'secret', Port: 1, Check: { TTL: '60s' } };
   const onNode = { Node: 'n1', Address: '10.0.0.1', SkipNodeUpdate: true, Service: db };
   const node = { Node: 'n2', Address: '10.0.0.2' };
@@ -83,7 +83,7 @@ it("each path of Consul's interface asks for the rights of its services", async 
   for (const path of ['agent/self', 'agent/members', 'status/peers', 'catalog/connect/db', 'health/connect/db']) {
     expect([path, await statusOf('none', 'GET', path)]).toEqual([path, 403]);
   }
-  // Consul tells these to everybody too, and health checks of programs rely on it.
+  // These are public in Consul too, and application health checks rely on that.
   for (const path of ['status/leader', 'catalog/datacenters']) {
     expect([path, await statusOf('none', 'GET', path)]).toEqual([path, 200]);
   }

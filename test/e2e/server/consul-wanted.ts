@@ -1,6 +1,6 @@
 import type { Wanted } from '../../kit/processes/recorded-differences.ts';
 
-/** Where answers of Rollcall are meant to differ from those of Consul. */
+/** Intended differences between the responses of Rollcall and Consul. */
 export const wanted: readonly Wanted[] = [
   {
     at: /\.(?:(?:Service)?(?:Proxy|Connect)(?:\.\w+)?|PeerName|ServiceSocketPath)$/,

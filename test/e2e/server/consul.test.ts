@@ -50,7 +50,7 @@ afterAll(async () => {
   await dev.kill();
 });
 
-describe("Consul's interface", () => {
+describe('the Consul API', () => {
   it('finds services with their tags, and instances with their checks', async () => {
     expect(await get('catalog/services')).toMatchObject({ status: 200, body: { db: [], web: ['V2', 'v1'] } });
     expect(await get('catalog/service/db')).toMatchObject({
@@ -71,7 +71,7 @@ describe("Consul's interface", () => {
     expect((await get('health/state/critical')).body).toEqual([]);
   });
 
-  it('leaves out with ?passing what an operator has taken out, and names the reason otherwise', async () => {
+  it('omits drained instances with ?passing, and otherwise shows the reason', async () => {
     await client.drain('web', { selector: { id: 'a' }, reason: 'new disk' });
     expect(await idsOf('health/service/web?passing')).toEqual(['bb']);
     expect(await idsOf('health/service/web?passing=false')).toEqual(['a', 'bb']);
@@ -79,7 +79,7 @@ describe("Consul's interface", () => {
     expect((await get('health/state/critical')).body).toMatchObject([drained]);
   });
 
-  it('answers a waiting query when its own service changes, and not when another does', async () => {
+  it('wakes a blocking query only when its own service changes', async () => {
     const { index } = await get('health/service/db');
     const [db, other] = [
       get(`health/service/db?index=${index}&wait=60s`),
@@ -96,7 +96,7 @@ describe("Consul's interface", () => {
     expect((await all).body).toMatchObject({ mail: [] });
   });
 
-  it('reads and writes settings, with a condition, and waits for their changes', async () => {
+  it('reads, writes, compare-and-sets and blocks on keys', async () => {
     const put = async (path: string, body: string | Buffer): Promise<string> => {
       const response = await fetch(`${url}/v1/kv/${path}`, { method: 'PUT', body: new Uint8Array(Buffer.from(body)) });
       return response.text();
@@ -122,7 +122,7 @@ describe("Consul's interface", () => {
     expect((await get('kv/?keys&separator=/')).body).toEqual(['app/']);
     const raw = await fetch(`${url}/v1/kv/app/one?raw`);
     expect([...new Uint8Array(await raw.arrayBuffer())]).toEqual([0, 255]);
-    // A secret stays one when a client writes it that knows nothing of secrets.
+    // A key stays secret when a client that is unaware of secrets writes it.
     expect(await put('app/secret', 'other')).toBe('true');
     expect(await client.config.get('app/secret')).toMatchObject({ entry: { secret: true } });
     const gone = await fetch(`${url}/v1/kv/app/?recurse`, { method: 'DELETE' });
@@ -130,11 +130,11 @@ describe("Consul's interface", () => {
     expect(await client.config.get('app/.schema')).toMatchObject({ entry: { text: '{}' } });
   });
 
-  it('lets a client wait for a service and a key that are not there yet', async () => {
+  it('blocks on a service or key that does not exist yet', async () => {
     const indexes = await Promise.all(['health/service/later', 'kv/later', 'kv/later/?recurse'].map(get));
     const [service, key, keys] = indexes.map(({ index }) => `index=${index}&wait=60s`);
     const asked = [get(`health/service/later?${service}`), get(`kv/later?${key}`), get(`kv/later/?recurse&${keys}`)];
-    // Were they answered at once, they would be before this.
+    // If the queries did not block, they would return before this one.
     await get('status/leader');
     await register('later', 'f');
     await client.config.put('later', '1');
@@ -144,7 +144,7 @@ describe("Consul's interface", () => {
     }
   });
 
-  it('says what it does not do, and what is wrong', async () => {
+  it('reports unsupported and invalid requests', async () => {
     const put = await fetch(`${url}/v1/acl/token`, { method: 'PUT', body: '{}' });
     expect([put.status, await put.text()]).toEqual([501, expect.stringContaining('does not answer PUT')]);
     expect(await get('session/nothing')).toMatchObject({ status: 501 });
@@ -176,7 +176,7 @@ describe("Consul's interface", () => {
   });
 });
 
-it('shows the name of the cluster as its datacenter, and knows no other', async () => {
+it('uses the cluster name as its only datacenter', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-datacenter-'));
   const members = await planMembers(1, true);
   const cluster = new ProcessCluster({ directory, members, extraConfiguration: 'clusterName: eu-west' });

@@ -14,7 +14,7 @@ afterAll(() => {
 });
 
 describe('a registration of service, port and time to live', () => {
-  it('is completed by the member, which answers with what it chose', async () => {
+  it('is completed with defaults, which the response includes', async () => {
     const instance = { service: 'first', endpoints: [{ port: 8_080 }] };
     const registered = await client.register({ instance, lifetime: { ttlMs: 60_000 } });
     const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 8_080 }];
@@ -23,7 +23,7 @@ describe('a registration of service, port and time to live', () => {
     expect(found.instances).toMatchObject([{ id: '127.0.0.1:8080', endpoints }]);
   });
 
-  it('gets its first answer again when it is repeated with its request id', async () => {
+  it('returns the original response when retried with the same request id', async () => {
     const request = {
       instance: { service: 'again', endpoints: [{ port: 8_081 }] },
       ttlMs: 60_000,

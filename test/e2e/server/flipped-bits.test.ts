@@ -19,7 +19,7 @@ let client: RollcallClient;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flips-'));
-  // The log is cut: a lost state cannot come from it.
+  // The log is compacted, so a lost state cannot be rebuilt from it.
   const extraConfiguration = 'storage:\n  segmentBytes: 4MiB\n  logKeepBytes: 1MiB';
   cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
   cluster.startAll();
@@ -66,7 +66,7 @@ function flip(member: string): string {
   return file;
 }
 
-/** What the member itself answers: how many instances, or that it does not serve. */
+/** The member's own instance count, or an indication that it is not serving. */
 async function answerOf(member: MemberPlan): Promise<number | 'ended' | undefined> {
   if (!cluster.isRunning(member.id)) return 'ended';
   const own = new RollcallClient({ servers: `127.0.0.1:${member.client}`, callTimeoutMs: 300 });
@@ -80,7 +80,7 @@ async function answerOf(member: MemberPlan): Promise<number | 'ended' | undefine
 }
 
 it(
-  'a member with a flipped bit serves what all serve, or joins again if its identity is lost',
+  'a member with a flipped bit serves the correct data, or rejoins if its identity is lost',
   async () => {
     let member = must(cluster.members.at(-1), 'member');
     for (let i = 0; i < flips; i++) {
@@ -95,7 +95,7 @@ it(
         member = { ...member, id: `${lost}c` };
         cluster.forget(lost);
         cluster.join(member, ['--learner']);
-        // Refused until it has come and caught up.
+        // Rejected until the member has joined and caught up.
         const replacement = { memberId: lost, byMemberId: member.id };
         await waitFor('the new member in its place', 60_000, () =>
           client.cluster.replaceMember(replacement).then(

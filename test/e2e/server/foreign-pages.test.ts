@@ -1,4 +1,4 @@
-// What the port `listen.web` of a real member answers to pages of other sites.
+// Cross-site requests to the `listen.web` port of a real member.
 import { request } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
@@ -8,7 +8,7 @@ let web: URL;
 /** As the member itself lists them. */
 let paths: readonly string[];
 
-/** With any header: `fetch` sends its own `Host`. */
+/** Allows any header, unlike `fetch`, which sets its own `Host`. */
 function get(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ status: number; body: string }> {
   return new Promise((resolve, reject) => {
     const { hostname, port } = web;
@@ -27,7 +27,7 @@ function get(path: string, headers: Readonly<Record<string, string>> = {}): Prom
   });
 }
 
-/** The paths that refuse a request with these headers. */
+/** The paths that reject a request with these headers. */
 async function refusing(headers: Readonly<Record<string, string>>): Promise<readonly string[]> {
   const refused: string[] = [];
   for (const path of paths) if ((await get(path, headers)).status === 403) refused.push(path);
@@ -43,7 +43,7 @@ beforeAll(async () => {
 
 afterAll(() => dev.kill());
 
-// No right is at stake here, and the page of the member must load under any name to ask for a token.
+// These need no permission, and the web UI must load under any name to ask for a token.
 const forAnybody = ['/nothing', '/', '/ui', '/ui/', '/api/v1/openapi.json'];
 // Programs written for the first releases call these by any name.
 const released = [
@@ -55,22 +55,22 @@ const released = [
   '/api/v1/',
 ];
 
-it('no path answers a page of another site', async () => {
+it('every path rejects cross-origin requests', async () => {
   expect(paths).toEqual(expect.arrayContaining([...forAnybody, ...released, '/v1/']));
   expect(await refusing({ origin: 'http://evil.test' })).toEqual(paths);
   expect(await refusing({ origin: web.origin })).toEqual([]);
 });
 
-it('a page that gives its own name the address of a member gets only what is for anybody', async () => {
+it('a DNS rebinding page reaches only public paths', async () => {
   const page = { host: `evil.test:${web.port}`, 'accept-language': 'en' };
   const guarded = paths.filter((path) => !forAnybody.includes(path));
   expect(await refusing(page)).toEqual(guarded);
   expect(await refusing({ ...page, origin: `http://${page.host}` })).toEqual(guarded);
-  // Its own text is no token, even while rights are not enforced.
+  // An arbitrary string does not count as a token, even while permissions are not enforced.
   expect(await refusing({ ...page, authorization: 'Bearer x', 'x-consul-token': 'x' })).toEqual(guarded);
 });
 
-it('a program without a token needs a known name where no released one calls', async () => {
+it('a program without a token needs a known host name, except on previously released paths', async () => {
   const host = `registry.example:${web.port}`;
   expect(await refusing({ host })).toEqual(paths.filter((path) => ![...forAnybody, ...released].includes(path)));
   expect(await refusing({ host: `localhost:${web.port}` })).toEqual([]);
@@ -80,7 +80,7 @@ it('a program without a token needs a known name where no released one calls', a
   });
 });
 
-it('refuses a call of the JSON interface as it refuses any other', async () => {
+it('reports the rejection on the JSON API as problem details', async () => {
   const { body } = await get('/api/v1/registry/list-services', { origin: 'http://evil.test' });
   expect(JSON.parse(body)).toMatchObject({ title: 'PERMISSION_DENIED', status: 403, reason: 'PERMISSION_DENIED' });
 });

@@ -1,5 +1,5 @@
-// A disk that takes no more: the member ends with a message that names the file, nothing is acknowledged after it, and
-// with room again it goes on with everything that was.
+// On a full disk, the member exits with the file name and acknowledges nothing more. Once there is space, it restarts
+// with all acknowledged writes.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/proces
 import { must } from '../../../src/base/assert.ts';
 import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
 
-/** What a file may have once the disk is full: some dozens of frames. */
+/** The file size limit that simulates a full disk: a few dozen frames. */
 const fileBytesMax = 256 * 1024;
 const lanes = 4;
 
@@ -41,7 +41,7 @@ function limitFiles(bytes: number): void {
   expect([run.status, run.stderr]).toEqual([0, '']);
 }
 
-/** Registers until a call fails; the ids that were acknowledged, and those of which nobody knows. */
+/** Registers until a call fails. Returns the acknowledged ids and those with an unknown outcome. */
 async function registerUntilRefused(prefix: string): Promise<{ acknowledged: string[]; failed: string[] }> {
   const acknowledged: string[] = [];
   const failed: string[] = [];
@@ -68,8 +68,8 @@ function fatalLines(): { readonly file?: string; readonly msg: string }[] {
 
 const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 
-describe('a member whose disk takes no more', () => {
-  it('ends at a frame that does not fit, and loses nothing acknowledged', async (context) => {
+describe('a member with a full disk', () => {
+  it('exits when a frame does not fit, and loses no acknowledged write', async (context) => {
     if (!hasPrlimit) context.skip('needs the command prlimit of util-linux, which limits the files of a process');
     const room = await registerUntilCount(20);
     limitFiles(fileBytesMax);
@@ -92,11 +92,11 @@ describe('a member whose disk takes no more', () => {
     expect(await foundIds()).toContain('after');
   });
 
-  it('ends when it cannot make the next file of its log, and starts once it can', async (context) => {
+  it('exits when it cannot create the next log segment, and starts once it can', async (context) => {
     if (!hasPrlimit) context.skip('needs the command prlimit of util-linux, which limits the files of a process');
     const before = await registerUntilCount(5);
     await cluster.kill('a', 'SIGKILL');
-    // A start makes the spare file anew: 4 MiB, of which the disk takes a part.
+    // Startup recreates the 4 MiB spare file, which only partly fits.
     cluster.start('a');
     limitFiles(fileBytesMax);
     await waitFor('the end of the member', 50_000, async () => (exits.length === 2 ? true : undefined));

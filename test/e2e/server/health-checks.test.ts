@@ -31,7 +31,7 @@ function reported(id: string, isWanted: (report: InstanceReport) => boolean): Pr
   });
 }
 
-it('an instance is called while its port accepts connections', async () => {
+it('an instance is callable while its port accepts connections', async () => {
   const [kept, stopped] = [await listen(), await listen()];
   const { port } = stopped.address() as AddressInfo;
   await register('kept', (kept.address() as AddressInfo).port);

@@ -49,7 +49,7 @@ describe('JSON', () => {
     expect(await get('/api/v1/traffic/resolve?service=web&filter.tags=red')).toMatchObject([200, { endpoints: [] }]);
   });
 
-  it('gets problems that name the field', async () => {
+  it('returns problem details that name the field', async () => {
     expect(await post('traffic/resolve', { service: 'No Name' })).toMatchObject([
       400,
       { reason: 'INVALID_FIELD', field: 'service', status: 400 },
@@ -69,7 +69,7 @@ describe('JSON', () => {
     expect(await get('/api/v1/registry/register')).toMatchObject([400, { field: 'method' }]);
   });
 
-  it('is not for pages of other sites', async () => {
+  it('rejects cross-origin requests', async () => {
     const foreign = { origin: 'http://other.test' };
     expect(await post('traffic/resolve', { service: 'web' }, foreign)).toMatchObject([403, {}]);
     expect(await post('traffic/resolve', { service: 'web' }, { origin: url })).toMatchObject([200, {}]);
@@ -79,7 +79,7 @@ describe('JSON', () => {
     ]);
   });
 
-  it('has a document of all calls', async () => {
+  it('has an OpenAPI document with all methods', async () => {
     const [, document] = await get('/api/v1/openapi.json');
     const { components, paths } = document as { paths: Record<string, object>; components: { schemas: object } };
     expect(Object.keys(paths).length).toBeGreaterThan(30);
@@ -106,8 +106,8 @@ async function* eventsOf(path: string, lastId = ''): AsyncGenerator<{ readonly i
   }
 }
 
-describe('streams of events', () => {
-  it('have all instances of a service, then each change', async () => {
+describe('event streams', () => {
+  it('send all instances of a service, then each change', async () => {
     const events = eventsOf('registry/watch?service=web&filter.tags=blue');
     const put = (id: string): object => ({ kind: 'WATCH_EVENT_KIND_PUT', instance: { spec: { id } } });
     expect((await events.next()).value).toMatchObject({ kind: 'WATCH_BATCH_KIND_SNAPSHOT', events: [put('web-1')] });
@@ -116,7 +116,7 @@ describe('streams of events', () => {
     await events.return();
   });
 
-  it('have the numbers of all services, then of each that changes', async () => {
+  it('send the counts of all services, then those that change', async () => {
     const events = eventsOf('traffic/watch-services');
     const web = { namespace: 'default', service: 'web', registered: 2, degraded: false };
     expect((await events.next()).value).toMatchObject({ services: [{ ...web, callable: 2 }] });
@@ -126,7 +126,7 @@ describe('streams of events', () => {
     await events.return();
   });
 
-  it('have the keys that begin with a text, then each change, also after an interruption', async () => {
+  it('send the keys under a prefix, then each change, and resume after an interruption', async () => {
     const put = (key: string, text: string): Promise<[number, object]> =>
       post('config/put', { key, value: Buffer.from(text).toString('base64'), reason: 'test' });
     await put('web/timeout', '30s');
@@ -147,7 +147,7 @@ describe('streams of events', () => {
     await elsewhere.return();
   });
 
-  it('refuse unknown parameters', async () => {
+  it('reject unknown parameters', async () => {
     expect(await get('/api/v1/config/watch?key=web')).toMatchObject([400, { field: 'key' }]);
     expect(await get('/api/v1/config/watch', { 'last-event-id': '7' })).toMatchObject([
       400,
@@ -168,7 +168,7 @@ it('Prometheus gets each instance with labels', async () => {
   expect(await get('/sd/prometheus?service=web&endpoint=metrics')).toEqual([200, []]);
 });
 
-it('a caller without rights gets nothing on any path', async () => {
+it('a caller without permissions gets nothing on any path', async () => {
   const headersOf = async (name: string): Promise<{ readonly authorization: string }> => {
     const token = `rct_${name.padEnd(43, 'x')}`;
     const sha256 = createHash('sha256').update(token).digest('hex');

@@ -10,7 +10,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { instanceOf, RegistryCaller } from './registry-caller.ts';
 
 const instances = 10_000;
-/** As many as one call takes. */
+/** The maximum batch size. */
 const batch = 1_000;
 
 let directory: string;
@@ -39,7 +39,7 @@ afterAll(async () => {
 });
 
 describe('a service of 10,000 instances', () => {
-  it.each([0, 1, 2])('is discovered whole, page by page, at member %i', async (member) => {
+  it.each([0, 1, 2])('is discovered completely, page by page, on member %i', async (member) => {
     const caller = must(callers[member], 'caller');
     const found: (string | null | undefined)[] = [];
     let [pageToken, pages] = ['', 0];
@@ -58,7 +58,7 @@ describe('a service of 10,000 instances', () => {
     expect(counted.nextPageToken).not.toBe('');
   });
 
-  it.each([0, 1, 2])('is watched whole, in parts, at member %i', async (member) => {
+  it.each([0, 1, 2])('is sent as a complete multi-part watch snapshot on member %i', async (member) => {
     const reader = must(callers[member], 'caller')
       .watch()
       .create({ watchId: 1, service: 'large', once: true })
@@ -71,7 +71,7 @@ describe('a service of 10,000 instances', () => {
     expect(parts.length).toBeGreaterThan(3);
   });
 
-  it('is the same everywhere', async () => {
+  it('is identical on all members', async () => {
     const statuses = [...(await cluster.converged(50_000)).values()];
     expect(statuses.map((status) => status.instances)).toEqual([instances, instances, instances]);
     expect(new Set(statuses.map(({ stateHash }) => stateHash)).size).toBe(1);

@@ -1,4 +1,4 @@
-// Real members that start with a large state: from the flat file after a stop, in two threads after a kill.
+// Real members start with a large state: from the startup cache after a stop, with two threads after a kill.
 import {
   cpSync,
   existsSync,
@@ -36,7 +36,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Starts members with a state that is large enough for a flat file. */
+/** Starts members with a state that is large enough for a startup cache. */
 async function startFilled(members: number, extraConfiguration = ''): Promise<void> {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
   cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(members) });
@@ -56,7 +56,7 @@ async function stop(id: string): Promise<string> {
   return path;
 }
 
-/** Leaves what a member leaves whose LevelDB lost a record while it ran: a valid flat file that still has it. */
+/** Simulates LevelDB losing a record at runtime: the startup cache is valid and still has it. */
 async function loseRecord(path: string): Promise<void> {
   const store = await LevelStateStore.open(path, new SystemClock());
   const state = await loadRegistry(store, () => new RegistryState());
@@ -73,7 +73,7 @@ async function expectWhole(): Promise<void> {
   for (const status of (await cluster.converged(60_000)).values()) expect(Number(status.instances)).toBe(instances);
 }
 
-it('a member loses nothing with a whole or a torn flat file, and repairs a store that had lost a record', async () => {
+it('a member loses nothing with an intact or torn startup cache, and repairs a store that lost a record', async () => {
   await startFilled(3);
   for (const isTorn of [false, true]) {
     const path = await stop('c');
@@ -91,7 +91,7 @@ it('a member loses nothing with a whole or a torn flat file, and repairs a store
   expect(logOf('c')).toContain(lostText);
 }, 180_000);
 
-it('the only voter ends if its store had lost a record, and its next start repairs that from the flat file', async () => {
+it('a sole voter exits if its store lost a record, and repairs it from the startup cache on restart', async () => {
   await startFilled(1);
   await loseRecord(await stop('a'));
   cluster.start('a');
@@ -102,14 +102,14 @@ it('the only voter ends if its store had lost a record, and its next start repai
   expect(logOf('a')).toContain(rebuiltText);
 }, 180_000);
 
-/** In many places, since a single byte may belong to a record that was overwritten since. */
+/** Corrupts many bytes, since a single one may belong to an overwritten record. */
 function invertBytes(file: string): void {
   const bytes = readFileSync(file);
   for (let at = 64; at < bytes.length; at += 4_096) bytes.writeUInt8(bytes.readUInt8(at) ^ 0xff, at);
   writeFileSync(file, bytes);
 }
 
-it('the only voter with a compacted log rebuilds a corrupt store from the flat file, or removes nothing', async () => {
+it('a sole voter with a compacted log rebuilds a corrupt store from the startup cache, or deletes nothing', async () => {
   await startFilled(1, 'storage:\n  logKeepBytes: 1048576');
   const path = await stop('a');
   const data = cluster.dataDirectoryOf('a');
@@ -130,7 +130,7 @@ it('the only voter with a compacted log rebuilds a corrupt store from the flat f
     await level.close();
   };
   const remove = (name: string) => (): void => rmSync(join(path, name));
-  // Without CURRENT, LevelDB does not open. Earlier versions wrote no mark beside the flat file.
+  // Without CURRENT, LevelDB does not open. Earlier versions wrote no checkpoint beside the startup cache.
   const repairable = [
     [corruptFiles(/\.(?:ldb|log)$/)],
     [corruptFiles(/\.log$/)],
@@ -174,7 +174,7 @@ function threadsAtLastStart(id: string): number {
   return Number([...logOf(id).matchAll(/"threads":(\d)/g)].at(-1)?.[1]);
 }
 
-it('without a flat file, two threads load the state, and miss no damage', async () => {
+it('without a startup cache, two threads load the state and detect all corruption', async () => {
   await startFilled(3);
   await stopWithoutFlat('c');
   cluster.start('c');
@@ -188,7 +188,7 @@ it('without a flat file, two threads load the state, and miss no damage', async 
     ['has the hash', (level) => level.del(key)],
     // The reading thread finds this one.
     ['its envelope says', async (level) => level.put(key, (await level.get(key)).fill(0, 1, 5))],
-    // The state refuses this one, while the thread has many blocks left.
+    // The state rejects this one, while the thread has many blocks left.
     ['records without counters', (level) => level.del('a')],
   ];
   for (const [problem, damage] of damages) {

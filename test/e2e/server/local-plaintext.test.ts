@@ -38,7 +38,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('a member with `localPlaintext: false` refuses plaintext on each port, and serves callers with TLS', async () => {
+it('a member with `localPlaintext: false` rejects plaintext on each port, and serves callers with TLS', async () => {
   const plain = new RollcallClient({ servers: address, failFast: true });
   await expect(plain.discover({ service: 'web' })).rejects.toThrow('this member takes TLS only');
   plain.close();
@@ -48,7 +48,7 @@ it('a member with `localPlaintext: false` refuses plaintext on each port, and se
   expect(await operator.access.whoAmI()).toMatchObject({ identity: 'cert:example' });
 });
 
-it('`localPlaintext: false` needs the files of TLS, and is reported as useless beside `insecure: true`', () => {
+it('`localPlaintext: false` requires TLS files, and causes a warning with `insecure: true`', () => {
   const text = readText('cluster-configs/single.yaml').replace('localPlaintext: true', 'localPlaintext: false');
   expect(() => memberConfigOf(text, 'm.yaml', '/srv')).toThrow('tls.certificate: is missing');
   const withFiles = text.replaceAll(/^( {2}(?:certificate|key|memberCa)): ""/gm, '$1: file.pem');
@@ -57,7 +57,7 @@ it('`localPlaintext: false` needs the files of TLS, and is reported as useless b
   expect(warnings.map(({ field }) => field)).toEqual(['tls.localPlaintext']);
 });
 
-it('the command line in the pod of a member works with the files of the member', async () => {
+it("the CLI in a member's pod works with the member's certificate files", async () => {
   const files = { CA: 'members-ca.crt', CERTIFICATE: 'member.crt', KEY: 'member.key' };
   const variables = Object.entries(files).map(([name, file]) => [`ROLLCALL_${name}`, memberFile(file)]);
   const env = { ...process.env, ...Object.fromEntries(variables), ROLLCALL_SERVER: address };
@@ -65,7 +65,7 @@ it('the command line in the pod of a member works with the files of the member',
   expect(stdout).toContain('member:a');
 });
 
-it('a caller cannot choose its connection, and so its identity, by a header', async () => {
+it('a caller cannot spoof its connection, and thus its identity, with a header', async () => {
   const secure = credentials.createSsl(readFileSync(memberFile('members-ca.crt')));
   const grpc = new Client(address, secure);
   const identities = new Set<string | null | undefined>();

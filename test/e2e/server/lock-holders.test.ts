@@ -73,7 +73,7 @@ function startWorker(): void {
   worker.once('exit', () => workers.delete(worker));
 }
 
-it(`a resource accepts no smaller token after a greater one, through ${changes} changes of its holder`, async () => {
+it(`a resource never accepts a stale fencing token across ${changes} changes of lock holder`, async () => {
   for (let i = 0; i < 3; i++) startWorker();
   for (let change = 0; change < changes; change++) {
     const former = await waitFor('a holder', patienceMs, async () => accepted.at(-1));

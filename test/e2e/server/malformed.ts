@@ -11,7 +11,7 @@ export interface Method {
   readonly path: string;
   readonly streams: boolean;
   readonly table: MessageTable;
-  /** A request that is answered with OK, or with an error that is not about its form. */
+  /** A well-formed request, which may still fail for other reasons. */
   readonly valid: Uint8Array;
 }
 
@@ -43,14 +43,14 @@ export const methods: readonly Method[] = [
 
 export interface Malformed {
   readonly method: Method;
-  /** What is wrong, for the name of a failure. */
+  /** Describes the defect, for failure messages. */
   readonly what: string;
   readonly bytes: Uint8Array;
-  /** That the refusal is to name. */
+  /** The field that the rejection must name. */
   readonly field: string;
 }
 
-/** Each field of each request, each in every way in which the form of a field can be wrong. */
+/** Every way to malform each field of each request. */
 export function malformedRequests(): Malformed[] {
   return methods.flatMap((one) =>
     faultsOf(one.table, '', (bytes) => bytes).map((fault) => ({ method: one, ...fault })),

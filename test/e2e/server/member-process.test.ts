@@ -77,7 +77,7 @@ describe('member processes', () => {
     return { status: response.status, text: await response.text() };
   }
 
-  it('serve, say so over HTTP, log elections as JSON lines, and keep what clients wrote out of both', async () => {
+  it('serve, report health over HTTP, log elections as JSON, and expose no client data in either', async () => {
     await startCluster(1);
     await write(20);
     const health = await page('/healthz');
@@ -99,7 +99,7 @@ describe('member processes', () => {
     expect(log).not.toMatch(/load-\d|c0-\d/);
   });
 
-  it('end by SIGTERM at any moment of their start, with nothing left running', async () => {
+  it('exit on SIGTERM at any point during startup, and leave nothing running', async () => {
     cluster = new ProcessCluster({ directory, members: await planMembers(1) });
     const codes: (number | null)[] = [];
     for (const delayMs of [150, 250, 350, 450, 600, 900]) {
@@ -114,7 +114,7 @@ describe('member processes', () => {
     expect(await cluster.kill('a', 'SIGTERM')).toBe(0);
   });
 
-  it('refuse a directory that another process uses, and leave it as it is', async () => {
+  it('reject a directory that another process uses, without changing it', async () => {
     await startCluster(1);
     const second = refused(join(directory, 'a.yaml'), directory);
     expect(second.code).toBe(1);
@@ -122,7 +122,7 @@ describe('member processes', () => {
     await write(5);
   });
 
-  it('refuse the directory of another member by name', async () => {
+  it("reject another member's directory and name that member", async () => {
     await startCluster(1);
     await cluster.kill('a', 'SIGTERM');
     const file = join(directory, 'a.yaml');
@@ -135,7 +135,7 @@ describe('member processes', () => {
     expect(run.output).toContain(`The data directory is ${cluster.dataDirectoryOf('a')}.`);
   });
 
-  it('name file and offset of a damaged log, and stop', async () => {
+  it('exit with the file and offset of a corrupt log', async () => {
     await startCluster(1);
     await write(50);
     await cluster.kill('a', 'SIGTERM');
@@ -151,7 +151,7 @@ describe('member processes', () => {
   });
 
   it.each(effort === 'quick' ? threads.slice(0, 1) : threads)(
-    'keep what was acknowledged over a restart of all, and agree, with consensus on %s',
+    'keep acknowledged writes and converge after a full restart, with consensus on %s',
     async (_name, lines) => {
       await startCluster(3, lines);
       const client = await write(200);

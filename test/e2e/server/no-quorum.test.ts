@@ -1,4 +1,4 @@
-// One real member of three is left: what needs a quorum fails and says how to go on, what needs none is served.
+// One of three real members is left. Calls that need a quorum fail with advice; the others are served.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -58,7 +58,7 @@ describe('a member without a quorum', () => {
     ['RevokeLease', () => caller.revokeLease({ leaseId })],
     ['Discover', () => caller.discover({ service: 'left' })],
     ['ListServices', () => caller.listServices({})],
-  ])('%s fails, and says when to try again', async (_name, call) => {
+  ])('%s fails with a retry delay', async (_name, call) => {
     const error: ServiceError = await failureOf(call());
     const { errorInfo, retryInfo } = detailsOf(error);
     expect(errorInfo?.reason).toBe('NO_LEADER');
@@ -66,7 +66,7 @@ describe('a member without a quorum', () => {
     expect(Number(seconds) * 1_000 + Number(nanos) / 1e6).toBeGreaterThan(0);
   });
 
-  it('says of a renewal that it may still be kept, and ends a watch that asks for more than it has', async () => {
+  it('reports renewals as unavailable, and ends a watch that needs newer state', async () => {
     const { KEEP_ALIVE_STATUS_UNAVAILABLE: unavailable } = rollcall.v1.KeepAliveStatus;
     expect(await caller.keepAlive([leaseId])).toMatchObject([{ leaseId, status: unavailable }]);
     const reader = caller.watch().create({ watchId: 1, service: 'left' });
@@ -74,7 +74,7 @@ describe('a member without a quorum', () => {
     reader.cancel();
   });
 
-  it('serves what is stale, and says how old it is', async () => {
+  it('serves stale reads with their age', async () => {
     const found = await caller.discover({ service: 'left', consistency: stale });
     expect(found.instances.map(({ spec }) => spec?.id)).toEqual(['before']);
     expect(found.header?.ageMs).toBeGreaterThan(0);
@@ -85,7 +85,7 @@ describe('a member without a quorum', () => {
     reader.cancel();
   });
 
-  it('is not well, and says why', async () => {
+  it('reports itself unhealthy, with the reason', async () => {
     const { http } = must(
       cluster.members.find(({ id }) => id === left),
       'member',
@@ -105,7 +105,7 @@ describe('a member without a quorum', () => {
     expect(status.members.map(({ reachable }) => reachable).filter(Boolean)).toEqual([true]);
   });
 
-  it('goes on once another one is back: nothing was lost, and no refused write was taken', async () => {
+  it('recovers when a peer returns, with no data lost and no rejected write applied', async () => {
     const reader = caller.watch().create({ watchId: 1, service: 'left', consistency: stale });
     await reader.sent(1, 1);
     const back = must(

@@ -13,7 +13,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Runs a command that has a network of its own, and in it our resolver. */
+/** Runs a command in its own network namespace, with the test resolver. */
 function runApart(...command: readonly string[]) {
   const replaced = ['resolv.conf', 'nsswitch.conf'].map((file) => `mount --bind ${directory}/${file} /etc/${file}`);
   const script = ['ip link set lo up', ...replaced, 'exec "$@"'].join(' && ');
@@ -21,7 +21,7 @@ function runApart(...command: readonly string[]) {
   return spawnSync('unshare', args, { cwd: root, encoding: 'utf8', timeout: 290_000 });
 }
 
-it('keeps the quorum and finds its members again while their names move, are gone, or are found late', (context) => {
+it('keeps quorum and reconnects while peer DNS names change, disappear or resolve slowly', (context) => {
   const isThere = runApart('true').status === 0;
   if (!isThere) context.skip('needs unshare, ip and mount, and the right to make a user namespace');
   const run = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/server/peer-names/renumber.ts'));

@@ -47,7 +47,7 @@ it('a member whose configuration is read-only opens its audit log in the data di
   expect([run.status, run.stderr]).toEqual([0, '']);
 });
 
-it('a member whose data directory is read-only ends at once and says what to do; `check` warns of it', () => {
+it('a member with a read-only data directory exits with advice, and `check` warns about it', () => {
   const file = configure(configuration);
   const rollcall = `'${process.execPath}' '${launcher}'`;
   const { status, stdout } = runReadOnly(`${rollcall} check ${file} && ${rollcall} serve --config ${file}`);

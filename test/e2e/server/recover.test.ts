@@ -1,4 +1,4 @@
-// Clusters that are gone, or have lost the disks of a majority, and what comes back by the commands of the manual.
+// Recovers from a lost cluster, or a lost majority of disks, with the commands in the manual.
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ let directory: string;
 let cluster: ProcessCluster;
 let users: ClusterUsers | undefined;
 
-/** As the manual has it, with further arguments. */
+/** Runs a command from the manual, with extra arguments. */
 function typed(begin: string, ...args: readonly string[]): Promise<Ended> {
   const lines = readText('docs/operating/disaster.md').split('\n');
   const [line = ''] = lines.filter((each) => each.startsWith(`rollcall ${begin} `));
@@ -35,7 +35,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('a cluster without a majority comes back from one member, and its clients go on', async () => {
+it('a cluster without a majority is recovered from one member, and its clients continue', async () => {
   const recover = (...args: readonly string[]): Promise<Ended> =>
     rollcall(directory, 'cluster', 'recover', '--config', 'a.yaml', ...args);
   await cluster.converged(60_000);
@@ -56,13 +56,13 @@ it('a cluster without a majority comes back from one member, and its clients go 
   expect(await typed('cluster recover')).toMatchObject({ code: 0, said: containing('made cluster') });
   const [former = '', ...others] = formerFoldersOf('a');
   expect(others).toEqual([]);
-  // Whole, so that an operator can move it back.
+  // The old data is complete, so that an operator can move it back.
   expect(readdirSync(join(cluster.dataDirectoryOf('a'), former)).toSorted()).toEqual(before.toSorted());
 
   cluster.startAll();
   await users?.goOn(20);
 
-  // A member of the former cluster returns with its data, and finds no other of its kind.
+  // A member of the old cluster returns with its data, and finds none of its peers.
   await cluster.kill('b', 'SIGKILL');
   rmSync(cluster.dataDirectoryOf('b'), { recursive: true });
   cpSync(aside, cluster.dataDirectoryOf('b'), { recursive: true });
@@ -72,7 +72,7 @@ it('a cluster without a majority comes back from one member, and its clients go 
   await users?.register('last');
 }, 300_000);
 
-it('a backup under load becomes a new cluster, and the clients of the old one go on', async () => {
+it('a backup taken under load is restored as a new cluster, and existing clients continue', async () => {
   let written = 0;
   let saving = true;
   const load = (async () => {

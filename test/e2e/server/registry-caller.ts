@@ -1,4 +1,4 @@
-// Calls of one member over its real port, with what they say decoded; no client of ours in between.
+// Calls one member over its real port and decodes the responses, without the client library.
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
 import { waitFor } from '../../kit/processes/process-cluster.ts';
@@ -95,7 +95,7 @@ export class RegistryCaller {
 
 const kinds = ['', 'snapshot', 'delta', 'reset', 'progress', 'ended'] as const;
 
-/** One Watch stream: keeps what it was sent, by watch. */
+/** One Watch stream, which records the responses for each watch. */
 export class WatchReader {
   readonly responses: rollcall.v1.WatchResponse[] = [];
   readonly #stream: ClientDuplexStream<Buffer, Buffer>;
@@ -148,7 +148,7 @@ export class WatchReader {
     return this.lines(watchId);
   }
 
-  /** What does not join up: each delta begins where the batch before ended, and none goes back. */
+  /** Lists continuity violations: each delta must start where the previous batch ended, and never go back. */
   breaks(watchId: number): string[] {
     const batches = this.of(watchId).filter(({ kind }) => kind !== v1.WatchBatchKind.WATCH_BATCH_KIND_ENDED);
     return batches.flatMap(({ fromRevision, toRevision }, i) => {
@@ -165,7 +165,7 @@ function eventText(event: rollcall.v1.IWatchEvent): string {
   return `-${event.key?.id} ${v1.RemovalCause[event.cause ?? 0]?.replace('REMOVAL_CAUSE_', '')}`;
 }
 
-/** The reason of the closed list with which a call is refused. */
+/** The reason with which a call is rejected. */
 export async function reasonOf(call: Promise<unknown>): Promise<string> {
   try {
     await call;

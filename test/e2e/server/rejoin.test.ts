@@ -9,7 +9,7 @@ import { makeTls } from '../../kit/processes/tls-cluster.ts';
 
 const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 80 }];
 
-it('a member that has lost its disk votes again by itself, and nothing acknowledged is lost', async () => {
+it('a member that lost its disk rejoins as a voter automatically, and no acknowledged write is lost', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-rejoin-'));
   const members = await planMembers(3);
   const { configurations, client: files } = await makeTls(join(directory, 'tls'), members);

@@ -1,4 +1,4 @@
-// What a member that has just started says to calls that need the present feature level.
+// Calls that need the current feature level, on a member that has just started.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('settings and drains never fail for good at a member that starts, nor in a new cluster', async () => {
+it('config writes and drains never fail permanently on a starting member or a new cluster', async () => {
   const [member] = cluster.members;
   const { id, client: port } = must(member, 'a member');
   // The only address: nobody else can take the calls.

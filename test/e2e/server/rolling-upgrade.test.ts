@@ -9,7 +9,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 
 const level = supportedLevels.max;
 
-/** Loaded before the program, and changes it as it is read. */
+/** A preload hook that patches the program as it is loaded. */
 const olderTable = `
 const fs = require('node:fs');
 const { readFileSync } = fs;
@@ -51,7 +51,7 @@ async function levels(): Promise<string> {
   return [...statuses].map(([id, { featureLevel }]) => `${id}:${featureLevel}`).join(' ');
 }
 
-/** Writes until it is told to end; what a client that retries sees is in what it returns. */
+/** Writes until stopped. Returns the results as a retrying client sees them. */
 async function writing(ended: () => boolean): Promise<{ readonly written: number; readonly failures: unknown[] }> {
   const failures: unknown[] = [];
   let written = 0;
@@ -102,7 +102,7 @@ describe('a rolling upgrade of real members', () => {
   );
 
   it(
-    'leaves no way back: the older version says so, and ends',
+    'prevents a downgrade: the older version exits with an explanation',
     async () => {
       const [member] = cluster.members;
       const id = member?.id ?? '';

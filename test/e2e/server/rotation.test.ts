@@ -1,4 +1,4 @@
-// Replaces the authorities of a running cluster as docs/operating/tls.md says.
+// Replaces the CAs of a running cluster as docs/operating/tls.md says.
 import { copyFileSync, cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { makeTls } from '../../kit/processes/tls-cluster.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-rotation-'));
-/** Of the operator. */
+/** The operator's folder. */
 const folder = join(directory, 'operator');
 /** What members and clients read: the same folders, as they were copied last. */
 const machines = join(directory, 'machines');
@@ -64,7 +64,7 @@ const instance = (service: string, id: string) => ({
   endpoints: [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 80 }],
 });
 
-/** Clients that call all the time. A call that fails ends it; `stop` then rejects. */
+/** Starts continuous client load. A failed call ends it, and `stop` then rejects. */
 async function startLoad(servers: readonly string[], tls: Files) {
   const clients = [1, 2, 3, 4].map(() => new RollcallClient({ servers, tls }));
   const [writer, reader, watcher, holder] = clients as [RollcallClient, RollcallClient, RollcallClient, RollcallClient];
@@ -106,7 +106,7 @@ async function startLoad(servers: readonly string[], tls: Files) {
   return { stop };
 }
 
-it('the authorities are replaced under load: no call fails, nothing is lost, the old ones are refused', async () => {
+it('CAs are rotated under load without failed calls or data loss, and the old ones are rejected', async () => {
   const { cluster, tls } = await startCluster();
   const { ca } = tls;
   const old = { ca, certificate: readFileSync(tls.certificate, 'utf8'), key: readFileSync(tls.key, 'utf8') };

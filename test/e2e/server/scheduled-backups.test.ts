@@ -60,7 +60,7 @@ const day = (n: number): number => Date.UTC(2026, 0, n, 3, 4, 5);
 const nameOf = (n: number): string => `a-2026010${n}T030405Z-${clusterId}.rollcall`;
 
 describe('the backups of a member', () => {
-  it('are whole files for their owner alone, of which the last ones are kept', async () => {
+  it('are complete, readable only by their owner, and pruned to the newest', async () => {
     const directory = directoryOf();
     expect(await directory.newestMs(day(9))).toBeUndefined();
     for (const n of [1, 2, 3]) {
@@ -72,7 +72,7 @@ describe('the backups of a member', () => {
     expect(await directory.newestMs(day(9))).toBe(day(3));
   });
 
-  it('stay if a new one is damaged or breaks off', async () => {
+  it('are kept if a new one is corrupt or aborted', async () => {
     const directory = directoryOf({ keep: 1 });
     await directory.write(day(1), partsOf(good));
     const damaged = Buffer.from(good);
@@ -86,7 +86,7 @@ describe('the backups of a member', () => {
     expect(readdirSync(path)).toEqual([nameOf(1)]);
   });
 
-  it('are the only files that it touches, besides what a crash has left of one', async () => {
+  it('are the only files it touches, apart from partial backups left by a crash', async () => {
     mkdirSync(path);
     const others = [
       'notes.txt',
@@ -101,7 +101,7 @@ describe('the backups of a member', () => {
     expect(readdirSync(path).toSorted()).toEqual([...others, nameOf(2)].toSorted());
   });
 
-  it('outlive a clock that was ahead', async () => {
+  it('tolerate a clock that was ahead', async () => {
     const directory = directoryOf({ keep: 1 });
     await directory.write(day(5), partsOf(good));
     expect(await directory.newestMs(day(2))).toBeUndefined();
@@ -109,7 +109,7 @@ describe('the backups of a member', () => {
     expect(readdirSync(path)).toEqual([nameOf(2)]);
   });
 
-  it('are not written if they, or the data, have no room', async () => {
+  it('are not written if the backup or data disk is nearly full', async () => {
     const full = (directory: string) => async (each: string) =>
       Object.assign(await NodeDisk.open(each), {
         freeBytes: async () => (each === directory ? 1_000_000 : 9e9),
@@ -127,7 +127,7 @@ describe('the backups of a member', () => {
   });
 });
 
-describe('a configuration is refused', () => {
+describe('a configuration is rejected', () => {
   const single = readText('cluster-configs/single.yaml');
 
   it.each([
@@ -182,7 +182,7 @@ describe('the schedule', () => {
     return { backups, clock, lines, newest, pass, written: () => written.map((days) => Math.round(days * 100) / 100) };
   }
 
-  it('begins at once without a backup, and goes on from the newest one after a restart', async () => {
+  it('starts immediately without a backup, and continues from the newest one after a restart', async () => {
     const first = await scheduleOf(() => undefined);
     expect(first.written()).toEqual([0]);
     await first.pass(dayMs / 2);
@@ -199,7 +199,7 @@ describe('the schedule', () => {
     await later.backups.stop();
   });
 
-  it('says why a backup failed, tries again soon, and does not call it the newest', async () => {
+  it('logs a failed backup, retries soon, and does not count it as the newest', async () => {
     const { backups, lines, newest, pass, written } = await scheduleOf(() => undefined, 1);
     expect(lines.map(({ level, message }) => [level, message])).toEqual([
       ['error', 'no backup was written: the disk is nearly full'],
@@ -215,11 +215,11 @@ describe('the schedule', () => {
   });
 });
 
-it('a member writes a backup by its configuration, and none after a restart before it is due', async () => {
+it('a member writes a backup as configured, and no early one after a restart', async () => {
   const [member] = await planMembers(1);
   const extraConfiguration = 'backup:\n  directory: kept/backups\n  every: 1h\n';
   const cluster = new ProcessCluster({ directory: root, members: [must(member, 'member')], extraConfiguration });
-  /** When it was made, and the time between two. */
+  /** The time of the last backup, and the backup interval. */
   const lastBackup = () =>
     waitFor('a backup', 30_000, async () => {
       const page = await (await fetch(`http://127.0.0.1:${must(member, 'member').http}/metrics`)).text();

@@ -1,5 +1,4 @@
-// A member that is asked to stop while clients are at work: nothing that is under way is lost, and they go on with the
-// others.
+// A member is stopped under client load: no call in flight is lost, and the clients fail over.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,12 +18,12 @@ afterEach(async () => {
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 80 }];
 
 describe('SIGTERM', () => {
-  it('lets the clients of a member go on elsewhere, loses no write, and exits with 0', async () => {
+  it('lets clients fail over, loses no write, and exits with 0', async () => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-sigterm-'));
     cluster = new ProcessCluster({ directory, members: await planMembers(3) });
     cluster.startAll();
     const leader = await cluster.leader(50_000);
-    // The leader is the hardest to miss; the client begins with it.
+    // Stopping the leader is the hardest case, so the client connects to it first.
     const servers = cluster.members
       .toSorted((a, b) => Number(b.id === leader) - Number(a.id === leader))
       .map(({ client: port }) => `127.0.0.1:${port}`);
@@ -45,7 +44,7 @@ describe('SIGTERM', () => {
       }
     };
     const lanes = Promise.all(['a', 'b', 'c', 'd'].map((name) => lane(name)));
-    // A failure is told where they are waited for.
+    // A failure surfaces where the promise is awaited.
     lanes.catch(() => {});
     await waitFor('fifty writes', 50_000, async () => (acknowledged.length >= 50 ? true : undefined));
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
@@ -56,7 +55,7 @@ describe('SIGTERM', () => {
     await waitFor('the watch to hold them all', 50_000, async () =>
       acknowledged.every((id) => watch.instances.has(`s/${id}`)) ? true : undefined,
     );
-    // It went on where it was: nothing had to be told anew.
+    // The watch resumed without a new snapshot.
     expect(kinds.filter((kind) => kind === 'snapshot' || kind === 'reset')).toEqual(['snapshot']);
     const found = await client.discover({ namespace: 'stop', service: 's' });
     expect(found.instances.map(({ id }) => id).toSorted()).toEqual(acknowledged.toSorted());

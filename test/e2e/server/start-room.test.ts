@@ -1,4 +1,4 @@
-// A start on a disk without room: the member waits, says so, and serves once there is some.
+// Startup on a full disk: the member waits, reports that, and serves once there is space.
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 const mib = 1_024 * 1_024;
 const settled = 200;
 
-it('gives up the reserve, then waits for room, and says so once', async () => {
+it('releases the reserve, then waits for disk space and reports that once', async () => {
   let capacityBytes = 200 * mib;
   const disk = new MemoryDisk({ capacityBytes: () => capacityBytes });
   await disk.createZeroFilled('reserve', 16 * mib);
@@ -45,7 +45,7 @@ it('gives up the reserve, then waits for room, and says so once', async () => {
   expect(await start(true)).toBe('started');
 });
 
-/** A small disk without a free byte, which only the member sees. It gets room once there is a file `$1`. */
+/** A small full disk, visible only to the member. Space is freed once the file `$1` exists. */
 const onFullDisk = `
   mount -t tmpfs -o size=64m tmpfs "$2"
   head -c 64m /dev/zero > "$2/ballast" 2>&-
@@ -54,7 +54,7 @@ const onFullDisk = `
   exec "$@"`;
 const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0;
 
-it('keeps a member alive until it has room', async (context) => {
+it('keeps a member alive until there is disk space', async (context) => {
   if (!canMount) context.skip('needs a mount namespace of its own: unshare -Urm');
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-start-room-'));
   const members = await planMembers(1);
@@ -81,7 +81,7 @@ it('keeps a member alive until it has room', async (context) => {
       (await ask('/healthz'))?.[0] === 200 ? true : undefined,
     );
   } finally {
-    // Ends what waits for it, too.
+    // Also ends the script that waits for this file.
     writeFileSync(room, '');
     child.kill('SIGTERM');
     await waitFor('the end of the member', 20_000, async () => (child.exitCode === null ? undefined : true));

@@ -1,4 +1,4 @@
-// What callers opened while everybody could do everything ends when rights are switched on.
+// Streams opened without enforcement end when permissions are enforced.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ afterAll(async () => {
 });
 
 interface Opened {
-  /** What its end says. */
+  /** Resolves with the message that ends the stream. */
   readonly ended: Promise<string>;
 }
 
@@ -67,7 +67,7 @@ async function openStream(
   return { ...opened, first, send };
 }
 
-/** Nothing happens on such a stream by itself. So it goes on to renew, and may only do so with the right to it. */
+/** This stream is otherwise idle, so keep renewing, which requires the permission. */
 async function openRenewals(): Promise<Opened> {
   const { ended, send } = await openStream('Registry/KeepAlive', requests.KeepAlive);
   const timer = setInterval(send, 200);
@@ -130,7 +130,7 @@ const streams: Readonly<Record<string, () => Promise<Opened>>> = {
   'watch of all services by events': () => openEvents('traffic/watch-services'),
 };
 
-describe.each(['off', 'trial'] as const)('while enforcement is %s, without a right to it', (enforcement) => {
+describe.each(['off', 'trial'] as const)('without permission, while enforcement is %s', (enforcement) => {
   const opened = new Map<string, Opened>();
 
   beforeAll(async () => {
@@ -139,12 +139,12 @@ describe.each(['off', 'trial'] as const)('while enforcement is %s, without a rig
     await admin.access.enforce('on');
   });
 
-  it.each(Object.keys(streams))('a %s that was opened ends when rights are switched on', async (name) => {
+  it.each(Object.keys(streams))('an open %s ends when enforcement is turned on', async (name) => {
     expect(await opened.get(name)?.ended).toMatch(/rights of anonymous have changed|without a credential nobody may/);
   });
 });
 
-it('a session of another identity that was taken over on trial ends when rights are switched on', async () => {
+it("another identity's session, taken over in trial mode, ends when enforcement is turned on", async () => {
   const rules = [{ service: 'web', verbs: ['register'] as const }];
   await admin.access.putRole({ name: 'everybody', rules, identities: ['anonymous'] });
   await admin.access.enforce('trial');

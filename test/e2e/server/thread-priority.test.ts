@@ -29,13 +29,13 @@ describe.runIf(process.platform === 'linux')('the priority of the consensus thre
       worker.once('error', reject);
     });
     await worker.terminate();
-    // CAP_SYS_NICE, bit 23 of what this process may do.
+    // CAP_SYS_NICE is bit 23 of the effective capabilities.
     const capabilities = /CapEff:\s*([0-9a-f]+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
     if ((BigInt(`0x${capabilities}`) >> 23n) % 2n === 1n) expect(raised).toBe(true);
     expect([niceThere, nice()]).toEqual([raised ? consensusNice : before, before]);
   });
 
-  it('stands in the log of the member as the system has it', async () => {
+  it('is logged as the operating system reports it', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'rollcall-priority-'));
     const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
     try {

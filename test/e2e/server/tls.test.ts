@@ -60,7 +60,7 @@ afterAll(async () => {
 });
 
 describe('a cluster with TLS', () => {
-  it('serves a client with a certificate, and tells one without what it needs', async () => {
+  it('serves a client with a certificate, and tells a client without one what it needs', async () => {
     const own = new RollcallClient({ servers: cluster.clientAddresses, tls: filesOf('operator') });
     await own.register({ instance: instance('a'), lifetime });
     const { certificateExpiresMs } = await own.status();
@@ -75,7 +75,7 @@ describe('a cluster with TLS', () => {
     for (const client of [own, anonymous, named]) client.close();
   });
 
-  it('refuses a client that another authority has certified, and is refused by one that trusts another', async () => {
+  it('rejects a client from another CA, and is rejected by a client that trusts another CA', async () => {
     const other = new ClusterFolder(join(directory, 'other'), Date.now());
     await other.addAuthorities();
     const theirs = await other.addClient('operator', []);
@@ -90,7 +90,7 @@ describe('a cluster with TLS', () => {
     wary.close();
   });
 
-  it('answers on the HTTP port with TLS', async () => {
+  it('serves TLS on the HTTP port', async () => {
     const ca = readFileSync(filesOf('operator').ca ?? '');
     const [member] = members;
     const status = await new Promise((resolve, reject) => {
@@ -118,7 +118,7 @@ describe('a cluster with TLS', () => {
     expect((await fetch(`http://127.0.0.1:${member?.web}/metrics/services`)).status).toBe(200);
   });
 
-  it('takes renewed certificates while it runs, without a failed call', async () => {
+  it('reloads renewed certificates without a failed call', async () => {
     const client = new RollcallClient({ servers: cluster.clientAddresses, tls: filesOf('operator') });
     let isOver = false;
     let calls = 0;
@@ -130,7 +130,7 @@ describe('a cluster with TLS', () => {
       const texts = members.map(({ id }) => readFileSync(cluster.logFileOf(id), 'utf8'));
       return texts.every((text) => text.includes('uses renewed certificates')) || undefined;
     });
-    // It connects with its new certificate, and the others believe it.
+    // It connects with its new certificate, and the others trust it.
     const [first = { id: '' }] = members;
     await cluster.kill(first.id, 'SIGTERM');
     cluster.start(first.id);
@@ -160,7 +160,7 @@ describe('a cluster with TLS', () => {
   });
 });
 
-it('a cluster moves from plaintext to TLS and to rights, without a failed call', async () => {
+it('a cluster migrates from plaintext to TLS and access control without a failed call', async () => {
   const moving = join(directory, 'moving');
   const plans = await planMembers(3);
   const plain = new ProcessCluster({ directory: moving, members: plans });

@@ -3,7 +3,7 @@ import { afterEach, expect, inject, it } from 'vitest';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 
-// A time in nanoseconds, and the largest there is.
+// A time in nanoseconds, and the largest uint64.
 const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
 
 type Stream = ClientDuplexStream<Buffer, Buffer>;
@@ -38,7 +38,7 @@ function firstOf(message: Buffer, inner?: number): number | bigint {
   return reader.uint64();
 }
 
-it.each(ids)('a session returns ping_id %s as it is', async (id) => {
+it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
   const answers = open('Session');
   writer.beginMessage(1).uint(2, 5_000).endMessage();
   send();
@@ -48,7 +48,7 @@ it.each(ids)('a session returns ping_id %s as it is', async (id) => {
   expect(firstOf((await answers.next()).value as Buffer, 3)).toBe(id);
 });
 
-it.each(ids)('a watch has watch_id %s in its responses, and is ended by it', async (id) => {
+it.each(ids)('a watch echoes watch_id %s, and can be cancelled by it', async (id) => {
   const answers = open('Watch');
   writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').endMessage();
   send();

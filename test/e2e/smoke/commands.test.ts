@@ -27,7 +27,7 @@ afterEach(() => {
 
 const web = ['register', 'web', '--id', 'web-1', '--endpoint', 'main=http://10.0.0.7:80'] as const;
 const header = { revision: 9, member: 'a' };
-/** A pause that is longer than the time of the command, which thus ends with the first refusal. */
+/** A retry delay beyond the command's timeout, so that it ends on the first rejection. */
 const tooLateMs = 60_000;
 
 describe('the command line', () => {
@@ -38,7 +38,7 @@ describe('the command line', () => {
     expect((await cli('--help')).exitCode).toBe(exitCodes.ok);
   });
 
-  it('takes --version behind a command for that of the service, as register and run have it', async () => {
+  it('treats --version after register or run as the service version', async () => {
     const versionOf = async (...args: readonly string[]): Promise<unknown> => {
       const { stdout } = await cli(...web, '--persistent', '--dry-run', ...args);
       return (JSON.parse(stdout) as { instance: { version: unknown } }).instance.version;
@@ -51,7 +51,7 @@ describe('the command line', () => {
     expect((await cli('--output', 'json', '--version')).stdout).toMatch(/^\d+\.\d+\.\d+/);
   });
 
-  it('explains a command with -h as with --help', async () => {
+  it('prints the same help for -h and --help', async () => {
     for (const command of [[], ['run'], ['cluster'], ['cluster', 'add']]) {
       const short = await cli(...command, '-h');
       expect([short.exitCode, short.stdout]).toEqual([exitCodes.ok, (await cli(...command, '--help')).stdout]);
@@ -78,7 +78,7 @@ describe('the command line', () => {
     [['serve']],
     [['serve', '--config', 'there-is-no-such-file.yaml']],
     [['dev', '--port', '65534']],
-  ])('refuses %j with usage, and says what to try', async (args: readonly string[]) => {
+  ])('rejects %j with a usage error and advice', async (args: readonly string[]) => {
     const { exitCode, stdout, stderr } = await cli(...args);
     expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
     if (args.length > 0) expect(stderr).toMatch(/next: .{10}/);
@@ -89,7 +89,7 @@ describe('the command line', () => {
     [['run', 'web', '--endpoint', 'main=http://h:1', 'node', '--inspect', 'server.js']],
     [['watch', 'web', './changed.sh']],
     [['lock', 'web', './changed.sh']],
-  ])('says of %j that -- belongs before the command', async (args: readonly string[]) => {
+  ])('explains for %j that -- must precede the command', async (args: readonly string[]) => {
     const plain = await cli(...args);
     expect([plain.exitCode, plain.stdout]).toEqual([exitCodes.usage, '']);
     expect(plain.stderr).toMatch(/^error: .+\nnext: put -- before the command, as in `rollcall \w+ .+ -- .+`\n$/);
@@ -99,7 +99,7 @@ describe('the command line', () => {
     expect((await cli('discover', 'web', 'more')).stderr).not.toContain('put --');
   });
 
-  it('takes global options before and behind the command, and out of the environment', async () => {
+  it('accepts global options before and after the command, and from the environment', async () => {
     const a = await member({ unary: () => v1.DiscoverResponse.encode({ header, known: true }) });
     vi.stubEnv('ROLLCALL_NAMESPACE', 'from-env');
     vi.stubEnv('ROLLCALL_OUTPUT', 'json');
@@ -116,14 +116,14 @@ describe('the command line', () => {
     [['--namespace', 'Web'], 'namespace', '--namespace or ROLLCALL_NAMESPACE'],
     [['--ca', 'there-is-no-such-file'], 'tls.ca', '--ca or ROLLCALL_CA'],
     [['--token-file', 'there-is-no-such-file'], 'tokenFile', '--token-file or ROLLCALL_TOKEN_FILE'],
-  ])('names the option and the variable of the wrong value in %j', async (args, field, next) => {
+  ])('names the option and variable for the invalid value in %j', async (args, field, next) => {
     await member({ unary: () => v1.DeregisterResponse.encode({ header }) });
     const { exitCode, stderr } = await cli('deregister', 'web', '--id', 'a', ...args);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining(`error: ${field}: `)]);
     expect(stderr).toContain(`next: correct ${next} and run the command again`);
   });
 
-  it('refuses to act on one of two instances or zones that are named', async () => {
+  it('rejects a repeated instance or zone option instead of picking one', async () => {
     const a = await member({ unary: () => v1.DeregisterResponse.encode({ header, existed: true }) });
     for (const [command, option] of [
       ['deregister', '--id'],
@@ -137,7 +137,7 @@ describe('the command line', () => {
     expect((await cli('deregister', 'web', '--id', 'a', '--id', 'a')).exitCode).toBe(exitCodes.ok);
   });
 
-  it('ends with the code of the failure, and says what to try next', async () => {
+  it('exits with the code for the failure, and suggests a next step', async () => {
     const expected: Partial<Record<Reason, number>> = {
       INVALID_FIELD: exitCodes.usage,
       UNKNOWN_INSTANCE: exitCodes.notFound,
@@ -162,7 +162,7 @@ describe('the command line', () => {
     }
   });
 
-  it('says of a write whether it may have been applied, and speaks of --stale to reads alone', async () => {
+  it('reports whether a write may have been applied, and suggests --stale only for reads', async () => {
     let reason: Reason = 'NO_LEADER';
     await member({ unary: () => ({ reason, retryAfterMs: tooLateMs }) });
     const failed = async (...args: readonly string[]) => (await cli(...args, '--timeout', '30s')).stderr;
@@ -184,13 +184,13 @@ describe('the command line', () => {
     }
   });
 
-  it('says what is in the way of an answer that takes long, once, and to people alone', async () => {
+  it('explains a slow response once, and only in human-readable output', async () => {
     const silent = await deadAddress();
     const isTold = (): boolean => told.stderr().includes('no answer yet');
     let asked = 0;
     const answer = v1.DiscoverResponse.encode({ header, known: true });
     const refusal = { reason: 'NOT_SERVING', retryAfterMs: 100 } as const;
-    // Both go on for a while behind the message.
+    // Both keep running for a while after the message.
     const { address } = await member({ unary: () => (isTold() && asked++ > 6 ? answer : refusal) });
     const quiet = startCli('discover', 'web', '--timeout', '1m', '--output', 'json');
     const told = startCli('discover', 'web', '--timeout', '1m', '--server', `${silent},${address}`);
@@ -202,7 +202,7 @@ describe('the command line', () => {
     expect(quiet.stderr()).toBe('');
   });
 
-  it('says at once that nobody listens', async () => {
+  it('fails immediately if nothing is listening', async () => {
     vi.stubEnv('ROLLCALL_SERVER', await deadAddress());
     for (const args of [['discover', 'web'], ['watch'], ['cluster', 'status']]) {
       const { exitCode, stderr } = await cli(...args);
@@ -211,7 +211,7 @@ describe('the command line', () => {
     }
   });
 
-  it('ends with 7 when no answer comes in time', async () => {
+  it('exits with 7 on a timeout', async () => {
     await member({ unary: () => 'hang' });
     expect((await cli('services', '--timeout', '30ms')).exitCode).toBe(exitCodes.timeout);
   });
@@ -234,7 +234,7 @@ describe('the command line', () => {
     expect([exitCode, other.exitCode, a.seen.length]).toEqual([0, 0, 0]);
   });
 
-  it('does not let what others registered steer the terminal', async () => {
+  it('escapes terminal control characters in registered data', async () => {
     const spec = { service: 'web', id: 'web-1', version: '\u001b[31mred\u009b\n' };
     await member({ unary: () => v1.DiscoverResponse.encode({ header, known: true, instances: [{ spec }] }) });
     const { stdout } = await cli('discover', 'web', '--wide');
@@ -245,7 +245,7 @@ describe('the command line', () => {
     expect(JSON.parse(json)).toMatchObject({ instances: [{ version: spec.version }] });
   });
 
-  it('shows region and zone so that one is not taken for the other', async () => {
+  it('shows region and zone unambiguously', async () => {
     const at = (region: string, zone: string) => ({ spec: { service: 'web', id: 'a', locality: { region, zone } } });
     const instances = [at('r', 'z'), at('r', ''), at('', 'z'), at('', '')];
     await member({ unary: () => v1.DiscoverResponse.encode({ header, known: true, instances }) });
@@ -254,7 +254,7 @@ describe('the command line', () => {
     expect(lines.slice(1).map((each) => each.split(/\s+/).at(-4))).toEqual(['r/z', 'r/-', '-/z', '-']);
   });
 
-  it('watches with one line of JSON a batch until it is interrupted', async () => {
+  it('prints one JSON line per watch batch until interrupted', async () => {
     const put = { kind: v1.WatchEventKind.WATCH_EVENT_KIND_PUT, revision: 5, instance: { spec: { id: '1' } } };
     await member({
       watch: (stream) =>
@@ -275,7 +275,7 @@ describe('the command line', () => {
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({ schema: 'rollcall.watch.v1', kind: 'snapshot', to: 5 });
   });
 
-  it('says once that what a watch shows may be old, and once that it is current again', async () => {
+  it('reports once that a watch may be stale, and once that it is current again', async () => {
     let confirm = (_ageMs: number): void => undefined;
     const a = await member({
       watch: (stream) =>
@@ -293,7 +293,7 @@ describe('the command line', () => {
     });
     const run = startCli('watch', 'web', '--stale');
     await until(() => run.stderr() !== '', 'that it may be old');
-    // Which is no break of something that was current.
+    // The watch was already stale, so this is not a new interruption.
     a.endStreams({ reason: 'NOT_SERVING', retryAfterMs: 1 });
     await until(() => run.stdout().includes('this replaces everything above'), 'that the watch goes on');
     confirm(0);
@@ -305,7 +305,7 @@ describe('the command line', () => {
     );
   });
 
-  it('names a member that is gone, once, and says at the end that the instance leaves by itself', async () => {
+  it('reports a lost member once, and says on exit that the instance will expire', async () => {
     const a = await member({
       session: (stream) =>
         stream.on('data', (bytes: Buffer) => {
@@ -331,7 +331,7 @@ describe('the command line', () => {
     expect(away.stderr).toMatch(/^error: .*ECONNREFUSED .*; nor to the other address\n/);
   });
 
-  it('tells trouble with the name of the member, and without the advice that it follows', () => {
+  it("reports a problem with the member's address, and omits advice that it already follows", () => {
     const text = (message: string, address?: string) =>
       troubleOf(new ClientError('UNAVAILABLE', 'NOT_SERVING', message, { address }));
     expect(text('this member is stopping; go on with another one', 'h:1')).toBe('h:1: this member is stopping');
@@ -341,13 +341,13 @@ describe('the command line', () => {
     );
   });
 
-  it('says plainly that a file is not there', async () => {
+  it('reports a missing file clearly', async () => {
     const { exitCode, stderr } = await cli('apply', '-f', 'there-is-no-such-file.yaml');
     expect(exitCode).toBe(exitCodes.usage);
     expect(stderr).toBe('error: there-is-no-such-file.yaml does not exist\nnext: name a file that can be read\n');
   });
 
-  it('says what is in the way of a watch that has shown nothing for a while, once', async () => {
+  it('explains once why a watch has produced no output', async () => {
     const { address } = await member({
       watch: (stream, self) =>
         void stream.once('data', () => self.endStreams({ reason: 'NOT_SERVING', retryAfterMs: 100 })),
@@ -357,7 +357,7 @@ describe('the command line', () => {
     expect(run.stderr()).toMatch(new RegExp(`^no answer yet: ${address}: .*; retrying\nerror: .*\nnext: .*\n$`));
   });
 
-  it('says nothing of a member that breaks off behind all that was asked for', async () => {
+  it('ignores a stream error after all requested data has arrived', async () => {
     await member({
       unary: () => v1.DiscoverResponse.encode({ header, known: true }),
       watch: (stream) =>
@@ -379,7 +379,7 @@ describe('the command line', () => {
     expect(stderr).toContain('`rollcall --namespace staging services`');
   });
 
-  it('names itself in advice as it was started', async () => {
+  it('uses the name it was invoked by in advice', async () => {
     const args = ['services', '--server', await deadAddress()];
     const plain = new RollcallProcess(args, { npm_lifecycle_event: 'test' });
     const npx = new RollcallProcess(args, { npm_lifecycle_event: 'npx' });
@@ -390,7 +390,7 @@ describe('the command line', () => {
     ]);
   });
 
-  it('asks members that others name, shows silent ones, and ends with 5 without a leader', async () => {
+  it('queries discovered members, shows unresponsive ones, and exits with 5 without a leader', async () => {
     const dead = await deadAddress();
     let role = v1.MemberRole.MEMBER_ROLE_LEADER as number;
     const hash = 'ab'.repeat(16);

@@ -1,4 +1,4 @@
-// Three real members, every method on each of them: what a user is promised, over the ports that users have.
+// Checks the guarantees of every method on each of three real members, over their public ports.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ let leader: string;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-end-to-end-'));
-  // Every line that there is: each call and each flush is slow at 1 ms.
+  // Log as much as possible: at 1 ms, every call and flush counts as slow.
   const extraConfiguration = 'log:\n  level: debug\n  slowMs: 1\n';
   cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
   cluster.startAll();
@@ -43,7 +43,7 @@ function at(id: string): RegistryCaller {
   return must(callers?.get(id), id);
 }
 
-/** The one after `id`, so that what one member wrote is asked of another. */
+/** The member after `id`, so that a write on one member is read from another. */
 function other(id: string): RegistryCaller {
   return at(must(ids[(ids.indexOf(id as 'a') + 1) % ids.length], 'another member'));
 }
@@ -67,7 +67,7 @@ async function found(member: RegistryCaller, service: string): Promise<string[]>
 describe.each(ids)('member %s', (id) => {
   const service = `calls-${id}`;
 
-  it('registers with a lease of its own, on one granted before, and for good', async () => {
+  it('registers with its own lease, with an existing lease, and persistently', async () => {
     const member = at(id);
     const own = await member.register({ instance: spec(service, 'own'), ttlMs: 60_000, requestId: `${canary}-${id}` });
     expect(own).toMatchObject({ ttlMs: 60_000, replaced: false, header: { member: id } });
@@ -91,7 +91,7 @@ describe.each(ids)('member %s', (id) => {
     expect(await found(other(id), service)).toEqual(['own', 'persistent']);
   });
 
-  it('keeps conditions, and refuses what is superseded', async () => {
+  it('enforces conditions and rejects superseded writes', async () => {
     const member = at(id);
     const instance = spec(`conditions-${id}`, 'i', '1.0.0');
     const first = await member.register({ instance, persistent: true, ifAbsent: true });
@@ -125,7 +125,7 @@ describe.each(ids)('member %s', (id) => {
     );
   });
 
-  it('answers reads: linearizable, stale, as of a revision, by pages', async () => {
+  it('serves linearizable, stale, revision-bound and paginated reads', async () => {
     const name = `reads-${id}`;
     const written = [];
     for (const one of ['i1', 'i2', 'i3']) {
@@ -145,7 +145,7 @@ describe.each(ids)('member %s', (id) => {
     expect(await member.discover({ service: `nothing-${id}` })).toMatchObject({ known: false, instances: [] });
     const first = await member.discover({ service: name, pageSize: 2 });
     expect(first.instances.length).toBe(2);
-    // A token of one member is another's as well.
+    // A page token from one member is valid on another.
     const rest = await other(id).discover({ service: name, pageSize: 2, pageToken: first.nextPageToken });
     expect(rest).toMatchObject({ nextPageToken: '', firstRevision: first.firstRevision });
     expect(rest.instances.map(({ spec: one }) => one?.id)).toEqual(['i3']);
@@ -158,7 +158,7 @@ describe.each(ids)('member %s', (id) => {
     expect([more.services.map((one) => one.service), more.nextPageToken]).toEqual([[`${name}.y`], '']);
   });
 
-  it('serves many watches on one stream: snapshot, deltas, marks, once, cancel', async () => {
+  it('serves many watches on one stream: snapshot, deltas, progress, once, cancel', async () => {
     const [one, two] = [`watch1-${id}`, `watch2-${id}`];
     await at(id).register({ instance: spec(one, 'i'), persistent: true });
     const reader = watchAt(id).create({ watchId: 1, service: one }).create({ watchId: 2, service: two });
@@ -188,7 +188,7 @@ describe.each(ids)('member %s', (id) => {
     expect([once.code, once.lines(1)]).toEqual([0, ['snapshot +j', 'ended']]);
   });
 
-  it('lets a watch go on where another one on another member stopped', async () => {
+  it('resumes a watch that started on another member', async () => {
     const name = `resume-${id}`;
     await at(id).register({ instance: spec(name, 'i'), persistent: true });
     const before = watchAt(id).create({ watchId: 1, service: name });
@@ -207,7 +207,7 @@ describe.each(ids)('member %s', (id) => {
     expect(await future.sent(1, 1)).toEqual(['ended MEMBER_BEHIND']);
   });
 
-  it('says what it is: status, health, reflection, metrics', async () => {
+  it('serves status, health, reflection and metrics', async () => {
     const status = must(await cluster.statusOf(id, 10_000), 'a status');
     expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
     expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
@@ -236,7 +236,7 @@ describe.each(ids)('member %s', (id) => {
 });
 
 describe('across members', () => {
-  it('a repeat of a request gets the first answer, and another request with its id none', async () => {
+  it('a retry gets the original response, and a different request with the same id is rejected', async () => {
     const requestId = `${canary}-repeat`;
     const request = { instance: spec('repeat', 'i'), ttlMs: 60_000, requestId };
     const first = await at('a').register(request);
@@ -254,7 +254,7 @@ describe('across members', () => {
     expect(await found(at('c'), 'repeat')).toEqual(['i']);
   });
 
-  it('a lease that nobody renews ends, not early, and its watchers on all members see the same', async () => {
+  it('an unrenewed lease expires, never early, and watchers on all members see the same events', async () => {
     const watches = ids.map((id) => watchAt(id).create({ watchId: 1, service: 'ends' }));
     await Promise.all(watches.map((reader) => reader.sent(1, 1)));
     const before = performance.now();
@@ -276,7 +276,7 @@ describe('across members', () => {
     expect(await found(at('a'), 'ends')).toEqual([]);
   });
 
-  it('an instance that was taken over does not go with its old lease', async () => {
+  it('an instance that was taken over survives the expiry of its old lease', async () => {
     const reader = watchAt('c').create({ watchId: 1, service: 'taken' });
     await reader.sent(1, 1);
     const { leaseId } = await at('a').grantLease({ ttlMs: 1_500 });
@@ -289,7 +289,7 @@ describe('across members', () => {
     );
     for (const id of ids) expect(await found(at(id), 'taken')).toEqual(['moved']);
     expect(reader.lines(1).some((line) => line.includes('-moved'))).toBe(false);
-    // The same for a lease that is revoked; one that came with an instance goes with it.
+    // It also survives revocation. A lease created with an instance ends with that instance.
     const again = await at('c').grantLease({ ttlMs: 60_000 });
     await at('c').register({ instance: spec('taken', 'moved'), leaseId: again.leaseId });
     expect(await at('b').revokeLease({ leaseId: taken.leaseId })).toMatchObject({ existed: false, instances: 0 });
@@ -299,7 +299,7 @@ describe('across members', () => {
     expect(reader.breaks(1)).toEqual([]);
   });
 
-  it('all agree in the end, and tell nobody what clients wrote', async () => {
+  it('all members converge and leak no client data', async () => {
     const statuses = [...(await cluster.converged(50_000)).values()];
     expect(new Set(statuses.map(({ stateHash }) => stateHash)).size).toBe(1);
     for (const { id, http } of cluster.members) {

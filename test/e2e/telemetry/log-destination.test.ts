@@ -29,7 +29,7 @@ async function resultOfStuck(child: ChildProcess): Promise<{ code: number | null
 }
 
 describe('a log', () => {
-  it('whose reader has stopped drops lines, counts them, and holds up neither the loop nor the exit', async () => {
+  it('with a stalled reader drops and counts lines, and blocks neither the event loop nor exit', async () => {
     const child = run('pipe');
     child.stderr?.pause();
     const { code, dropped } = await resultOfStuck(child);
@@ -38,7 +38,7 @@ describe('a log', () => {
     expect(dropped).toBeLessThan(20_000);
   });
 
-  it('whose reader reads gets what fits, and the reader gone is no failure', async () => {
+  it('delivers buffered lines to an active reader, and tolerates a closed pipe', async () => {
     const reading = run('pipe', 60_000);
     let bytes = 0;
     reading.stderr?.on('data', (chunk: Buffer) => (bytes += chunk.length));
@@ -50,7 +50,7 @@ describe('a log', () => {
     expect((await resultOf(gone)).code).toBe(0);
   });
 
-  it('into a file holds whole lines', async () => {
+  it('writes complete lines to a file', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-log-'));
     try {
       const path = join(folder, 'log');

@@ -1,4 +1,4 @@
-// Logs far more than its reader takes, then ends. Run by log-destination.test.ts; tells on the other descriptor.
+// Logs far more than its reader consumes, then exits. Run by log-destination.test.ts; reports on the other descriptor.
 import { writeSync } from 'node:fs';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';

@@ -1,4 +1,4 @@
-// dns-packet writes the queries and reads the answers: a second opinion on the messages.
+// dns-packet encodes the queries and decodes the responses, as an independent implementation.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -81,7 +81,7 @@ describe('names', () => {
     '_main._tcp.web.default.svc.cluster.local',
     'web.example.internal',
     '0a000001.addr.consul',
-  ])('%s has the address', (name) => {
+  ])('%s resolves to the address', (name) => {
     const { add, ask } = setUp();
     add('a', '10.0.0.1', { tags: ['Blue'] });
     const reply = ask(name);
@@ -98,19 +98,19 @@ describe('names', () => {
     ['example.com.default.svc.cluster.local', 'A', 'NXDOMAIN'],
     [web, 'AAAA', 'NOERROR'],
     [web, 'TXT', 'NOERROR'],
-    // Resolvers that ask label by label must not hear that there is nothing below these.
+    // Resolvers that query label by label must not get NXDOMAIN for these.
     ['consul', 'A', 'NOERROR'],
     ['service.consul', 'NS', 'NOERROR'],
     ['service.dc1.consul', 'A', 'NOERROR'],
     ['_tcp.service.consul', 'A', 'NOERROR'],
     ['default.svc.cluster.local', 'A', 'NOERROR'],
-  ] as const)('%s %s is %s, for a stated time', (name, type, rcode) => {
+  ] as const)('%s %s returns %s with a negative caching TTL', (name, type, rcode) => {
     const zone = name.endsWith('consul') ? 'consul' : 'cluster.local';
     const authorities = [{ type: 'SOA', name: zone, ttl: 5, data: { mname: `ns.${zone}`, minimum: 5 } }];
     expect(setUp(1).ask(name, type)).toMatchObject({ rcode, flag_aa: true, answers: [], authorities });
   });
 
-  it('of other domains, transfers and other operations are refused', () => {
+  it('in other domains, zone transfers and other opcodes are rejected', () => {
     const { ask, send } = setUp(1);
     expect(ask('example.com')).toMatchObject({ rcode: 'REFUSED', flag_aa: false, answers: [] });
     expect(ask('consul', 'AXFR').rcode).toBe('NOTIMP');
@@ -122,7 +122,7 @@ describe('names', () => {
 });
 
 describe('records', () => {
-  it('of SRV have port, weight and the address of their target', () => {
+  it('of type SRV include port, weight and the target address', () => {
     const { add, ask } = setUp();
     add('a', '10.0.0.1', { weight: 100 }, 81);
     add('b', 'fd00::1', { weight: 200 }, 82);
@@ -146,7 +146,7 @@ describe('records', () => {
     ]);
   });
 
-  it('name an address once, and a host only if there is no address', () => {
+  it('list each address once, and use a CNAME only if there is no address', () => {
     const { add, ask } = setUp();
     add('a', 'web.example.com');
     expect(ask(web).answers).toMatchObject([{ type: 'CNAME', data: 'web.example.com' }]);
@@ -167,7 +167,7 @@ describe('records', () => {
     expect(dataOf(ask(web))).toEqual(['10.0.0.1']);
   });
 
-  it('are a subset that fits, another one each time', () => {
+  it('are a subset that fits, and differ between responses', () => {
     const { ask, send } = setUp(1_200);
     const plain = ask(web);
     expect(plain).toMatchObject({ flag_tc: false, additionals: [], answers: { length: 29 } });
@@ -187,13 +187,13 @@ describe('records', () => {
   });
 });
 
-it('a member without a leader answers what it has, and denies nothing', () => {
+it('a member without a leader serves known names, and returns SERVFAIL instead of NXDOMAIN', () => {
   const { ask, replica } = setUp(1);
   replica.stateAgeMs = 15_001;
   expect([ask(web).rcode, ask('db.service.consul').rcode]).toEqual(['NOERROR', 'SERVFAIL']);
 });
 
-it('queries have the rights of dns, not those of anonymous', () => {
+it('queries use the permissions of dns, not of anonymous', () => {
   const { ask, replica } = setUp(1);
   const change = (command: AccessCommand) =>
     replica.driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
@@ -205,7 +205,7 @@ it('queries have the rights of dns, not those of anonymous', () => {
   expect(ask(web).rcode).toBe('NOERROR');
 });
 
-it('a change counts as known when the answers before it have left the caches', () => {
+it('a change counts as acknowledged once earlier responses have expired from caches', () => {
   const { add, ask, given, replica } = setUp(1);
   const known = (): number[] => given.progressOf('default', 'web').map((each) => each.acknowledgedRevision);
   expect(known()).toEqual([]);
@@ -218,7 +218,7 @@ it('a change counts as known when the answers before it have left the caches', (
   expect(known()).toEqual([2]);
 });
 
-it('a damaged query gets a well-formed answer that fits, or none', () => {
+it('a corrupt query gets a well-formed response within the size limit, or none', () => {
   const { answer } = setUp(40);
   const whole = encode(queryOf('_web._tcp.service.consul', 'SRV', 600));
   const changes = fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 3 });
@@ -280,14 +280,14 @@ describe('the server', () => {
     expect(outcomes).toEqual(['Error: later', 'SERVFAIL', 'Error: at once', 'SERVFAIL', 'NOERROR']);
   });
 
-  it('answers no network that is not listed', async () => {
+  it('ignores unlisted networks', async () => {
     const { ask, outcomes, replies, tcp } = await serve('10.0.0.0/8');
     await ask();
     await once(tcp(), 'close');
     expect({ outcomes, replies }).toEqual({ outcomes: ['unlisted', 'unlisted'], replies: [] });
   });
 
-  it('sends a network that asks too often to TCP, and serves it again later', async () => {
+  it('redirects a rate-limited network to TCP, and serves it again later', async () => {
     const { ask, clock, outcomes, replies } = await serve('127.0.0.0/8', 2);
     for (let i = 0; i < 4; i++) await ask();
     clock.advance(500);
@@ -296,7 +296,7 @@ describe('the server', () => {
     await vi.waitFor(() => expect(replies.map((each) => each.flag_tc)).toEqual([false, false, true, false]), 10_000);
   });
 
-  it('reads several queries of a connection in any pieces, and ends one that is idle or sends too much', async () => {
+  it('reads fragmented, pipelined TCP queries, and closes on idle or an oversized query', async () => {
     const { clock, outcomes, tcp } = await serve('127.0.0.1');
     const socket = tcp().setNoDelay().resume();
     const two = Buffer.concat([streamEncode(queryOf(web)), streamEncode(queryOf('db.consul'))]);

@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 afterEach(() => harness.stop());
 
-/** A stream of answers looks the same to a client that could send more. */
+/** On the wire, a server stream looks the same to a bidirectional client. */
 function opened() {
   const same = (bytes: Buffer): Buffer => bytes;
   const stream = harness.client().grpc.makeBidiStreamRequest('/rollcall.v1.Cluster/Backup', same, same);
@@ -25,7 +25,7 @@ function opened() {
   return stream;
 }
 
-it('a backup goes out part by part, the expected size first', async () => {
+it('a backup is streamed in parts, starting with the expected size', async () => {
   harness.backup = async function* () {
     yield { expectedBytes: 3, data: Buffer.from('ab') };
     yield { expectedBytes: 0, data: Buffer.from('c') };
@@ -52,7 +52,7 @@ it('a backup that fails in the middle ends with the error', async () => {
   expect(error === undefined ? '' : detailsOf(error).errorInfo?.reason).toBe('MEMBER_FENCED');
 });
 
-it('no part is made before the client takes the ones before it, and none after it has left', async () => {
+it('parts are produced only as the client reads, and stop when it disconnects', async () => {
   let made = 0;
   let isClosed = false;
   const part: BackupPart = { expectedBytes: 0, data: Buffer.alloc(partBytes) };
@@ -68,7 +68,7 @@ it('no part is made before the client takes the ones before it, and none after i
   stream.on('data', () => stream.pause());
   await until(() => made > 0, 'the first part');
   let before = -1;
-  // What fits into the buffers on the way is made, and then no more.
+  // Production stops once the buffers are full.
   while (made !== before) {
     before = made;
     await new Promise((resolve) => setTimeout(resolve, 100));

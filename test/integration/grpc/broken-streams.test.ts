@@ -1,4 +1,4 @@
-// Streams that are over before their call has begun: they cost their own client its call, and nobody else anything.
+// A stream that ends before its call starts fails only that call.
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { rawFrame, headerList, hello, sendRaw } from '../../kit/fuzz/raw-frames.ts';
@@ -48,7 +48,7 @@ describe.each(wireNames)('a stream that is reset within the read that opened it,
     ['of a stream', '/rollcall.v1.Registry/Watch', 'application/grpc'],
     ['of the health service', '/grpc.health.v1.Health/Watch', 'application/grpc'],
   ] as const;
-  it.each(kinds)('%s, is left alone', async (_what, path, contentType) => {
+  it.each(kinds)('%s, is ignored', async (_what, path, contentType) => {
     harness = await Harness.start({}, 0, wire);
     for (let i = 0; i < 5; i++) await sendRaw(harness.port, openedAndReset(path, contentType), 30);
     await until(() => harness.observer.connections === 0, 'the connections have gone');
@@ -61,8 +61,8 @@ describe.each(wireNames)('a stream that is reset within the read that opened it,
 describe.each(wireNames)(
   'a stream whose connection is cut within the read that opened it, with the wire %s',
   (wire) => {
-    it('is left alone', async () => {
-      // What HTTP/2 has given up it does not read any more: that its client has gone, the ping finds out.
+    it('is ignored', async () => {
+      // HTTP/2 stops reading a connection it has given up on, so only the ping detects that the client is gone.
       harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 }, 0, wire);
       const opened = rawFrame(types.headers, endHeaders, 1, headers('/rollcall.v1.Registry/None', 'application/grpc'));
       const tooLong = rawFrame(types.data, 0, 1, Buffer.alloc(20), 0xffffff);
@@ -74,7 +74,7 @@ describe.each(wireNames)(
   },
 );
 
-describe.each(wireNames)('a method that is not there, with the wire %s', (wire) => {
+describe.each(wireNames)('an unknown method, with the wire %s', (wire) => {
   it('is UNIMPLEMENTED', async () => {
     harness = await Harness.start({}, 0, wire);
     const error = await failureOf(harness.client().unary('/rollcall.v1.Registry/None', new Uint8Array(0)));

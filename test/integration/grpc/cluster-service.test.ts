@@ -29,8 +29,8 @@ function shown(bytes: Buffer): unknown {
   return answer['membership'];
 }
 
-describe('the members of a cluster', () => {
-  it('are told with all that the log has of them', async () => {
+describe('cluster membership calls', () => {
+  it('list the members with all recorded details', async () => {
     harness.admin.current = {
       clusterId: 'c1',
       index: 9,
@@ -61,7 +61,7 @@ describe('the members of a cluster', () => {
     });
   });
 
-  it('change as they are told to, and every change answers with them', async () => {
+  it('apply changes, and return the new membership', async () => {
     const { admin } = harness;
     admin.waiting.set('d:7401', 'd').set('e:7401', 'e');
     const ids = (bytes: Buffer) =>
@@ -85,7 +85,7 @@ describe('the members of a cluster', () => {
     expect(harness.observer.calls.map(({ method }) => method)).toContain('ReplaceMember');
   });
 
-  it('hand over to who is named, or to who is furthest', async () => {
+  it('transfer leadership to the named or most up-to-date member', async () => {
     const transfer = async (toMemberId: string) =>
       v1.TransferLeadershipResponse.decode(
         await call('TransferLeadership', v1.TransferLeadershipRequest.encode({ toMemberId })),
@@ -94,7 +94,7 @@ describe('the members of a cluster', () => {
     expect(harness.admin.transfers).toEqual(['b', '']);
   });
 
-  it('are refused with the reason, its facts, and when to try again', async () => {
+  it('are rejected with a reason, details and a retry delay', async () => {
     const { admin } = harness;
     admin.refusals.push(
       new RollcallError('MEMBERSHIP_REFUSED', 'd has not caught up', { facts: { problem: 'not-caught-up' } }),

@@ -26,7 +26,7 @@ function freezeTime(): (ms: number) => Promise<void> {
   };
 }
 
-/** The session is answered as the member answers it that has begun it. */
+/** Sends the response that confirms an opened session. */
 function opened(n: number): void {
   const header = harness.registry.header();
   const facts = { sessionId: n + 1, ttlMs: 3_000, lastSequence: 0, instances: 0, moreLost: false };
@@ -36,7 +36,7 @@ function opened(n: number): void {
 const watchBytes = v1.WatchRequest.encode({ create: { watchId: 1, service: 'a' } }).finish();
 
 describe.each(wireNames)('drain, with the wire %s', (wire) => {
-  it('finishes unary calls, ends streams with NOT_SERVING and a hint, and takes nobody any more', async () => {
+  it('finishes unary calls, ends streams with NOT_SERVING and a retry hint, and accepts no new clients', async () => {
     harness = await Harness.start({}, 0, wire);
     const client = harness.client();
     const releases: (() => void)[] = [];
@@ -71,7 +71,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     expect((await failureOf(client.registry('Register', registerBytes('x')))).code).toBe(status.UNAVAILABLE);
   });
 
-  it('leaves a call its time, however often the connection is looked after', async () => {
+  it('lets a call finish despite short keepalive intervals', async () => {
     harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     let release: () => void = () => undefined;
     harness.registry.before = () => new Promise((resolve) => (release = resolve));
@@ -84,7 +84,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await drained;
   });
 
-  it('asks sessions to go on elsewhere, serves them until they have, and waits for that only so long', async () => {
+  it('asks sessions to move, and serves them until they do or the timeout passes', async () => {
     harness = await Harness.start({ sessionLeaveMsMax: 400 }, 0, wire);
     const client = harness.client();
     const open = v1.SessionRequest.encode({ open: { ttlMs: 3_000 } }).finish();
@@ -113,7 +113,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await drained;
   });
 
-  it('cuts after the grace what does not leave', async () => {
+  it('closes the remaining connections after the grace period', async () => {
     harness = await Harness.start({}, 0, wire);
     harness.registry.before = () => new Promise(() => undefined);
     const stuck = failureOf(harness.client().registry('Register', registerBytes('stuck')));
@@ -134,7 +134,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await until(() => harness.server.connections === 0, 'no connection is left');
   });
 
-  it('ends at once where nobody is connected', async () => {
+  it('finishes immediately without connections', async () => {
     harness = await Harness.start({}, 0, wire);
     await harness.server.drain(3_600_000);
     expect((await failureOf(harness.client().registry('Register', registerBytes('x')))).code).toBe(status.UNAVAILABLE);
@@ -142,7 +142,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
 });
 
 describe('listen', () => {
-  it('refuses a port that is taken', async () => {
+  it('rejects a port that is in use', async () => {
     harness = await Harness.start();
     await expect(Harness.start({}, harness.port)).rejects.toThrow(/EADDRINUSE/);
     await harness.stop();

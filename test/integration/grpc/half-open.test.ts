@@ -1,5 +1,4 @@
-// A client that is gone without a word: its machine has lost power, or its process is frozen. Nothing closes such a
-// connection but the member's own ping.
+// A client disappears silently, after a power loss or freeze. Only the member's own ping closes such a connection.
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -80,8 +79,8 @@ async function streamsOpen(): Promise<void> {
   );
 }
 
-describe.each(wireNames)('a client that answers no ping, with the wire %s', (wire) => {
-  it('loses its connection, and its streams and watches are let go', async () => {
+describe.each(wireNames)('a client that ignores pings, with the wire %s', (wire) => {
+  it('is disconnected, and its streams and watches are released', async () => {
     const limits = { ...grpcLimits, keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 321 };
     const timeout = holdTimers(321);
     harness = await Harness.start(limits, 0, wire);
@@ -100,7 +99,7 @@ describe.each(wireNames)('a client that answers no ping, with the wire %s', (wir
     expect(harness.registry.watches[0]?.closed).toBe(true);
   });
 
-  it('is told from one that is only quiet', async () => {
+  it('is distinguished from an idle client', async () => {
     harness = await Harness.start({ keepaliveTimeMs: keepaliveMs, keepaliveTimeoutMs: 3_600_000 }, 0, wire);
     const peer = openStreams(true);
     await streamsOpen();
@@ -112,7 +111,7 @@ describe.each(wireNames)('a client that answers no ping, with the wire %s', (wir
 });
 
 describe.each(wireNames)('drain, with the wire %s', (wire) => {
-  it('sends GOAWAY to whoever is connected, so that no new call comes', async () => {
+  it('sends GOAWAY on all connections to prevent new calls', async () => {
     harness = await Harness.start({}, 0, wire);
     const peer = openStreams(true);
     await streamsOpen();

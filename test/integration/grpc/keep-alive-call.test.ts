@@ -25,7 +25,7 @@ function idsIn(messages: readonly Buffer[]): number[][] {
 afterEach(() => harness.stop());
 
 describe('a KeepAlive stream', () => {
-  it('answers each request in order, with the state of each lease in the order asked', async () => {
+  it('responds in request order, with lease statuses in the requested order', async () => {
     const stream = await open();
     ask(stream, 3, 10, 11);
     ask(stream, 5);
@@ -42,7 +42,7 @@ describe('a KeepAlive stream', () => {
     expect(harness.observer.calls).toMatchObject([{ method: 'KeepAlive', outcome: 'OK' }]);
   });
 
-  it('knows no lease of another cluster, and does not touch its own with the same id', async () => {
+  it("reports another cluster's lease as unknown, and does not renew a local one with that id", async () => {
     const stream = await open();
     const asked = (clusterId: string): void => {
       stream.write(Buffer.from(v1.KeepAliveRequest.encode({ leaseIds: [10, 3], clusterId }).finish()));
@@ -63,7 +63,7 @@ describe('a KeepAlive stream', () => {
     expect(harness.registry.renewBatches.flat()).toEqual([10, 3]);
   });
 
-  it('hands the requests of one turn on together', async () => {
+  it('batches the requests of one event loop turn', async () => {
     harness = await Harness.start();
     const { session, stream } = openRaw(harness.port, 'KeepAlive');
     const requests = Array.from({ length: 40 }, (_, i) =>
@@ -78,7 +78,7 @@ describe('a KeepAlive stream', () => {
     expect(harness.registry.renewBatches.length).toBeLessThan(4);
   });
 
-  it('keeps the order where a later batch is answered first', async () => {
+  it('preserves order if a later batch completes first', async () => {
     const stream = await open();
     const releases: (() => void)[] = [];
     harness.registry.before = () => new Promise((resolve) => releases.push(resolve));
@@ -93,7 +93,7 @@ describe('a KeepAlive stream', () => {
     expect(idsIn((await drainedStream(stream)).messages)).toEqual([[1], [2]]);
   });
 
-  it('cuts a turn into batches of bounded size', async () => {
+  it('splits a turn into batches of limited size', async () => {
     const stream = await open({ renewBatchIdsMax: 10 });
     for (let i = 0; i < 8; i++) ask(stream, 1, 2, 3, 4);
     ask(stream, ...Array.from({ length: 30 }, (_, i) => i + 1));
@@ -102,7 +102,7 @@ describe('a KeepAlive stream', () => {
     expect(harness.registry.renewBatches.every((batch) => batch.length <= 10 || batch.length === 30)).toBe(true);
   });
 
-  it('does not read beyond the bound of unanswered requests, and goes on when they are answered', async () => {
+  it('pauses reading at the limit of requests in flight, and resumes when they complete', async () => {
     const unansweredMax = 8;
     const stream = await open({ keepAliveUnansweredMax: unansweredMax });
     const releases: (() => void)[] = [];
@@ -119,7 +119,7 @@ describe('a KeepAlive stream', () => {
     expect(idsIn((await result).messages).flat()).toEqual(Array.from({ length: 500 }, (_, i) => i + 1));
   });
 
-  it('bounds also the answers that need nobody, while they wait for an earlier one', async () => {
+  it('counts immediate responses towards the limit while they wait for an earlier one', async () => {
     const unansweredMax = 8;
     const stream = await open({ keepAliveUnansweredMax: unansweredMax });
     let release: () => void = () => undefined;
@@ -143,7 +143,7 @@ describe('a KeepAlive stream', () => {
     ['no id', Buffer.alloc(0), 'lease_ids'],
     ['more than 1,000 ids', Buffer.from([0x0a, 0xe9, 7, ...Array.from({ length: 1_001 }, () => 1)]), 'lease_ids'],
     ['garbage', Buffer.alloc(40, 0xff), undefined],
-  ])('answers what it took, then refuses %s', async (_name, bytes, field) => {
+  ])('responds to earlier requests, then rejects %s', async (_name, bytes, field) => {
     const stream = await open();
     ask(stream, 1);
     stream.write(bytes);
@@ -156,7 +156,7 @@ describe('a KeepAlive stream', () => {
     expect(detailsOf(error).badRequest?.fieldViolations[0]?.field).toBe(field);
   });
 
-  it('ends with the error of a batch that got no answer, and answers nothing behind it', async () => {
+  it('ends with the error of a failed batch, and sends no later responses', async () => {
     const stream = await open();
     ask(stream, 1);
     await until(() => harness.registry.renewBatches.length === 1, 'the first batch is asked');
@@ -169,7 +169,7 @@ describe('a KeepAlive stream', () => {
     expect(error?.code).toBe(status.RESOURCE_EXHAUSTED);
   });
 
-  it('is forgotten when its client goes', async () => {
+  it('is released when its client disconnects', async () => {
     const stream = await open();
     stream.on('error', () => undefined);
     harness.registry.before = () => new Promise(() => undefined);

@@ -37,7 +37,7 @@ const stillServes = async (): Promise<void> => {
 };
 
 describe.each(wireNames)('sizes, with the wire %s', (wire) => {
-  it('refuses a request over 1 MiB by name, and one far over it before it is read', async () => {
+  it('rejects a request over 1 MiB by field name, and a much larger one before reading it', async () => {
     harness = await Harness.start({}, 0, wire);
     const client = harness.client();
     const over = Buffer.concat([registerBytes('big'), Buffer.alloc(apiBounds.requestBytesMax)]);
@@ -50,7 +50,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
     await stillServes();
   });
 
-  it('answers a whole page of 4 MiB with its header', async () => {
+  it('sends a full 4 MiB page with its header', async () => {
     harness = await Harness.start({}, 0, wire);
     const view = new Uint8Array(apiBounds.pageBytesMax - 1_000);
     harness.registry.discover = async () => ({
@@ -64,7 +64,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
     expect(bytes.length).toBeGreaterThan(apiBounds.pageBytesMax - 1_000);
   });
 
-  it('takes metadata up to the bound, and refuses more by ending that call alone', async () => {
+  it('accepts metadata up to the limit, and fails only the call that exceeds it', async () => {
     const headerListBytesMax = 16 * 1024;
     harness = await Harness.start({ headerListBytesMax }, 0, wire);
     const client = harness.client();
@@ -82,7 +82,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
     await client.unary(path, request);
   });
 
-  it('takes no compressed request: a kilobyte of it may be a megabyte', async () => {
+  it('rejects compressed requests, which could be decompression bombs', async () => {
     harness = await Harness.start({}, 0, wire);
     const { gzipSync } = await import('node:zlib');
     const bomb = gzipSync(Buffer.alloc(64 * 1024 * 1024));
@@ -123,7 +123,7 @@ describe.each(wireNames)('streams, with the wire %s', (wire) => {
     return peer;
   }
 
-  it('refuses the one beyond the bound to a client that has not seen the bound yet', async () => {
+  it('rejects only the excess stream if the client has not acknowledged the limit', async () => {
     const peer = await openTooMany(false);
     await until(() => harness.observer.streams.Watch === streamsMax, 'the others are open');
     const resets = (): number[][] =>
@@ -137,14 +137,14 @@ describe.each(wireNames)('streams, with the wire %s', (wire) => {
     await until(() => harness.observer.streams.Watch === 0, 'all are forgotten');
   });
 
-  it('cuts a client that goes beyond the bound it has acknowledged', async () => {
+  it('disconnects a client that exceeds the limit it acknowledged', async () => {
     const peer = await openTooMany(true);
     await until(() => peer.closed, 'the connection is cut');
     expect(harness.observer.streams.Watch).toBe(0);
     await stillServes();
   });
 
-  it('serves the call beyond the bound of a client that waits its turn', async () => {
+  it('serves an excess call that the client queues', async () => {
     harness = await Harness.start({ streamsPerConnectionMax: 2 }, 0, wire);
     const client = harness.client();
     const streams = [client.bidi('Watch'), client.bidi('Watch')];
@@ -157,7 +157,7 @@ describe.each(wireNames)('streams, with the wire %s', (wire) => {
 });
 
 describe.each(wireNames)('connections, with the wire %s', (wire) => {
-  it('drops those that stay silent, and those that stop within the preface', async () => {
+  it('closes connections that stay silent or stall within the preface', async () => {
     const timeout = holdTimers(150);
     harness = await Harness.start({ firstFrameTimeoutMs: 150, connectionsPerAddressMax: 2_100 }, 0, wire);
     const silent = await Promise.all(Array.from({ length: 300 }, () => rawSocket()));
@@ -171,7 +171,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await stillServes();
   });
 
-  it('keeps a connection that has spoken in time', async () => {
+  it('keeps a connection that sends its preface in time', async () => {
     const timeout = holdTimers(123);
     harness = await Harness.start({ firstFrameTimeoutMs: 123 }, 0, wire);
     const peer = await rawSocket();
@@ -188,7 +188,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await until(() => framesIn(peer.received).some(isPong), 'the answer to a ping');
   });
 
-  it('refuses more than the bound of one address, and takes another when one has gone', async () => {
+  it('enforces the per-address limit, and accepts again after a connection closes', async () => {
     harness = await Harness.start({ connectionsPerAddressMax: 3 }, 0, wire);
     const first = await Promise.all([rawSocket(), rawSocket(), rawSocket()]);
     await until(() => harness.server.connections === 3, 'three are connected');
@@ -200,7 +200,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await stillServes();
   });
 
-  it('refuses more than the bound in all', async () => {
+  it('enforces the total connection limit', async () => {
     harness = await Harness.start({ connectionsMax: 2 }, 0, wire);
     await Promise.all([rawSocket(), rawSocket()]);
     await until(() => harness.server.connections === 2, 'two are connected');
@@ -210,7 +210,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     expect(harness.observer.connections).toBe(2);
   });
 
-  it('tells a browser where it is, and closes on TLS and on garbage', async () => {
+  it('explains the port to a browser, and closes on TLS or garbage', async () => {
     harness = await Harness.start({}, 0, wire);
     const browser = await rawSocket();
     browser.socket.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n');
@@ -229,8 +229,8 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await stillServes();
   });
 
-  it('survives random bytes behind the preface', async () => {
-    // Bytes that begin a frame which never ends look like a slow client: that is for the ping to find out.
+  it('survives random bytes after the preface', async () => {
+    // An unfinished frame looks like a slow client, so only the ping detects it.
     harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 }, 0, wire);
     const peers = await Promise.all(Array.from({ length: 20 }, () => rawSocket()));
     for (const [seed, { socket }] of peers.entries()) {
@@ -242,7 +242,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     await stillServes();
   });
 
-  it('cuts a connection that does not answer a ping', async () => {
+  it('closes a connection that does not acknowledge a ping', async () => {
     harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     const peer = await rawSocket();
     peer.socket.write(clientHello);
@@ -252,7 +252,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
 });
 
 // For our own wire, wire.test.ts shows that a connection with an open stream stays.
-it('the server of grpc-js has no age at which a connection ends', async () => {
+it('the grpc-js server has no maximum connection age', async () => {
   harness = await Harness.start({}, 0, 'grpc-js');
   expect(Object.keys(serverOptions(grpcLimits)).filter((name) => name.includes('connection_age'))).toEqual([]);
 });

@@ -103,7 +103,7 @@ function tokenOf(name: string): Metadata {
   return metadata;
 }
 
-it('a service of another package is called by those who have the right that it asks for', async () => {
+it('a service from another package enforces its declared permission', async () => {
   const { connect, observer, refusals, server } = setUp();
   const client = await connect();
   const ask = (service: string, name: string): Promise<Buffer> =>
@@ -142,7 +142,7 @@ it.each(['the member stops', 'its caller loses the right to it'])('its stream en
   await (drained ?? server.drain(0));
 });
 
-it('a member does not start with a method of which nothing says who may call it', () => {
+it('a member does not start if a method declares no permission', () => {
   const forget = (service: GrpcService): GrpcService => ({ ...service, permissions: { [say]: { on: 'anybody' } } });
   expect(() => setUp(forget)).toThrow(`no permission is declared for the method ${listen}`);
 });

@@ -25,7 +25,7 @@ beforeEach(() => {
 });
 
 describe('the unary methods', () => {
-  it('registers, and answers with what the registry gave', async () => {
+  it("registers and returns the registry's result", async () => {
     const answer = v1.RegisterResponse.decode(await client.registry('Register', registerBytes('one')));
     expect(answer).toMatchObject({ incarnation: harness.registry.revision, leaseId: 7_000, ttlMs: 10_000 });
     expect(answer.header).toMatchObject({ member: 'a', revision: harness.registry.revision });
@@ -34,7 +34,7 @@ describe('the unary methods', () => {
     expect(again.replaced).toBe(true);
   });
 
-  it('tells the registry from where the call comes', async () => {
+  it("passes the caller's origin to the registry", async () => {
     await client.registry('Register', registerBytes('origin'));
     const caller = harness.registry.callers.at(-1);
     expect({ ...caller, address: caller?.address?.() }).toEqual({
@@ -45,7 +45,7 @@ describe('the unary methods', () => {
     });
   });
 
-  it('answers Discover with the bytes of the spec as they were sent, unknown fields included', async () => {
+  it('returns the original spec bytes from Discover, including unknown fields', async () => {
     const unknownField = [0xfa, 0x3f, 2, 1, 2];
     const spec = Buffer.concat([
       v1.InstanceSpec.encode({
@@ -68,7 +68,7 @@ describe('the unary methods', () => {
     expect(answer.firstRevision).toBe(harness.registry.revision);
   });
 
-  it('says how old a stale answer may be, rounded up', async () => {
+  it('reports the age of a stale response, rounded up', async () => {
     const request = v1.DiscoverRequest.encode({ service: 'none', consistency: 1 }).finish();
     const answer = v1.DiscoverResponse.decode(await client.registry('Discover', request));
     expect(answer.known).toBe(false);
@@ -103,7 +103,7 @@ describe('the unary methods', () => {
     expect(list.services[0]).toMatchObject({ namespace: 'default', service: 'shop', instances: 2 });
   });
 
-  it('registers many, and counts what it does not know of each', async () => {
+  it('registers a batch, and counts unknown fields in each item', async () => {
     const item = (id: string): rollcall.v1.BatchRegisterItem.$Properties => {
       return { instance: { service: 'many', id, endpoints: [{ name: 'm', protocol: 'p', address: 'h', port: 1 }] } };
     };
@@ -153,7 +153,7 @@ describe('the unary methods', () => {
     expect(detailsOf(error).badRequest?.fieldViolations[0]?.field).toBe('filter.version_range');
   });
 
-  it('answers Cluster.Status', async () => {
+  it('serves Cluster.Status', async () => {
     const answer = v1.StatusResponse.decode(await client.unary('/rollcall.v1.Cluster/Status', new Uint8Array()));
     expect(sentFields(answer)).toEqual({
       clusterId: 'c1',
@@ -215,7 +215,7 @@ describe('errors', () => {
     expect(details.retryInfo).toBeUndefined();
   });
 
-  it('say when to try again', async () => {
+  it('include the retry delay', async () => {
     harness.registry.before = async () => {
       throw new RollcallError('NO_LEADER', 'no leader', { retryAfterMs: 1_250, facts: { leader: '' } });
     };
@@ -238,27 +238,27 @@ describe('errors', () => {
     ['GrantLease', Buffer.alloc(64, 0x80)],
     ['RevokeLease', Buffer.from([0x0d, 1, 2, 3, 4])],
     ['ListServices', Buffer.from([0x0a, 0x02, 0xc3, 0x28])],
-  ] as const)('refuse garbage in place of a request of %s', async (method, bytes) => {
+  ] as const)('reject garbage sent as a %s request', async (method, bytes) => {
     const error = await failureOf(client.registry(method, bytes));
     expect(error.code).toBe(status.INVALID_ARGUMENT);
     expect(['INVALID_FIELD', 'MALFORMED_MESSAGE']).toContain(detailsOf(error).errorInfo?.reason);
     expect(detailsOf(error).status.message).toBe(error.details);
   });
 
-  it('refuse an unknown value of an enum by its field', async () => {
+  it('name the field of an unknown enum value', async () => {
     const error = await failureOf(client.registry('Discover', Buffer.from([0x12, 1, 0x61, 0x18, 9])));
     expect(error.code).toBe(status.INVALID_ARGUMENT);
     expect(detailsOf(error).badRequest?.fieldViolations[0]?.field).toBe('consistency');
   });
 
-  it('say UNIMPLEMENTED for a method that is not there', async () => {
+  it('report UNIMPLEMENTED for an unknown method', async () => {
     const unknownMethods = ['/rollcall.v1.Registry/Nothing', '/rollcall.v1.Nothing/Register', '/x'];
     for (const path of unknownMethods) {
       expect((await failureOf(client.unary(path, new Uint8Array()))).code).toBe(status.UNIMPLEMENTED);
     }
   });
 
-  it('give a fault of ours to the owner, and tell the caller no more than INTERNAL', async () => {
+  it('report a bug to onError, and reveal only INTERNAL to the caller', async () => {
     const fault = new InvariantError('secret state');
     harness.registry.before = async () => {
       throw fault;
@@ -273,7 +273,7 @@ describe('errors', () => {
 });
 
 describe('deadlines and cancellation', () => {
-  it('answer DEADLINE_EXCEEDED while the registry still works, and record it so', async () => {
+  it('return and record DEADLINE_EXCEEDED while the handler is still running', async () => {
     let release: () => void = () => undefined;
     harness.registry.before = () => new Promise((resolve) => (release = resolve));
     // Only the server times this call, so it cannot expire before it is sent.
@@ -289,7 +289,7 @@ describe('deadlines and cancellation', () => {
     expect(harness.fatal).toEqual([]);
   });
 
-  it('tell the registry until when the caller waits, and nothing where it does not say', async () => {
+  it("pass the caller's deadline, if any, to the registry", async () => {
     const deadlineOf = async (deadline?: number): Promise<number | undefined> => {
       const options = deadline === undefined ? {} : { deadline };
       await client.unary('/rollcall.v1.Registry/Register', registerBytes('until'), options);
@@ -306,7 +306,7 @@ describe('deadlines and cancellation', () => {
 
   it('start no work for a call whose deadline has passed when it arrives', async () => {
     const metadata = new Metadata();
-    // grpc-js sends the header from the deadline; one of the past never leaves it, so it is written by hand.
+    // grpc-js never sends a call with a past deadline, so set the header directly.
     metadata.set('grpc-timeout', '0m');
     const before = harness.registry.discoverCalls;
     const request = rollcall.v1.DiscoverRequest.encode({ service: 'a' }).finish();

@@ -19,7 +19,7 @@ const serving = 1;
 const notServing = 2;
 
 describe('grpc.health.v1.Health', () => {
-  it('serves only while the owner says so, for the server and for the Registry', async () => {
+  it('follows setServing, for the server and for the Registry', async () => {
     harness = await Harness.start();
     const services = ['', 'rollcall.v1.Registry'];
     for (const service of services) expect(await statusOf(service)).toBe(notServing);
@@ -30,7 +30,7 @@ describe('grpc.health.v1.Health', () => {
     expect((await failureOf(statusOf('other'))).code).toBe(status.NOT_FOUND);
   });
 
-  it('tells its watchers, also that the member stops', async () => {
+  it('notifies watchers of changes and of shutdown', async () => {
     harness = await Harness.start();
     harness.server.setServing(true);
     const same = (bytes: Buffer): Buffer => bytes;
@@ -50,7 +50,7 @@ describe('grpc.health.v1.Health', () => {
     harness = await Harness.start();
   });
 
-  it('goes on with a watcher of a service that it does not know, and lists those that it knows', async () => {
+  it('keeps a watch on an unknown service open, and lists the known services', async () => {
     harness = await Harness.start();
     const same = (bytes: Buffer): Buffer => bytes;
     const { grpc } = harness.client();
@@ -108,7 +108,7 @@ describe('server reflection', () => {
   });
 });
 
-describe('what the standard services cannot use', () => {
+describe('an invalid request to a standard service', () => {
   const health = ['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'];
   const reflection = ['v1', 'v1alpha'].map(
     (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
@@ -135,7 +135,7 @@ describe('what the standard services cannot use', () => {
     expect(harness.fatal).toEqual([]);
   });
 
-  it('is looked at up to the bound', async () => {
+  it('is still processed at exactly the size limit', async () => {
     harness = await Harness.start();
     const request = named(1, standardRequestBytesMax - 3);
     expect(request.length).toBe(standardRequestBytesMax);
@@ -144,7 +144,7 @@ describe('what the standard services cannot use', () => {
     );
   });
 
-  it('ends a reflection stream, whose answers until then are kept', async () => {
+  it('ends a reflection stream after its earlier responses', async () => {
     harness = await Harness.start();
     const same = (bytes: Buffer): Buffer => bytes;
     const [path] = reflection;

@@ -12,7 +12,7 @@ function decoded(error: RollcallError): ReturnType<typeof detailsOf> & { code: n
 }
 
 describe('callStatusOf', () => {
-  it.each(Object.keys(reasonCodes) as Reason[])('gives %s its code, and the details the same', (reason) => {
+  it.each(Object.keys(reasonCodes) as Reason[])('maps %s to its code, with matching details', (reason) => {
     const error = decoded(new RollcallError(reason, `why: ${reason}`, { facts: { leader: 'b' } }));
     expect(error.code).toBe(status[reasonCodes[reason]]);
     expect(error.status).toMatchObject({ code: error.code, message: error.details });
@@ -31,13 +31,13 @@ describe('callStatusOf', () => {
     [1, 0, 1_000_000],
     [999.2, 1, 0],
     [61_500, 61, 500_000_000],
-  ])('hints at %d ms', (retryAfterMs, seconds, nanos) => {
+  ])('encodes a retry delay of %d ms', (retryAfterMs, seconds, nanos) => {
     const error = decoded(new RollcallError('OVERLOADED', 'busy', { retryAfterMs }));
     expect(error.retryInfo?.retryDelay?.seconds ?? 0).toBe(seconds);
     expect(error.retryInfo?.retryDelay?.nanos ?? 0).toBe(nanos);
   });
 
-  it('keeps what it sends small and encodable', () => {
+  it('keeps the status small and encodable', () => {
     const long = 'ü'.repeat(100_000);
     const facts = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`fact${i}`, long]));
     const sent = callStatusOf(new RollcallError('INTERNAL', long, { facts }));

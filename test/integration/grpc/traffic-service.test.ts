@@ -20,12 +20,12 @@ afterEach(() => harness.stop());
 const call = (method: string, request: { finish(): Uint8Array }): Promise<Buffer> =>
   client.unary(`/rollcall.v1.Traffic/${method}`, request.finish());
 
-/** Of answers from the state as it is. */
+/** The expected response header for the current state. */
 function header(): object {
   return { clusterId: clusterOfDouble, member: 'a', revision: harness.traffic.replica.driver.revision };
 }
 
-it('Resolve answers with endpoints and counts', async () => {
+it('Resolve returns endpoints and counts', async () => {
   harness.traffic.register('web-1', { version: '1.2', locality: { zone: 'z1' }, weight: 7 });
   harness.traffic.register('web-2', { status: 4 });
   const answer = v1.ResolveResponse.decode(await call('Resolve', v1.ResolveRequest.encode({ service: 'web' })));
@@ -39,7 +39,7 @@ it('Resolve answers with endpoints and counts', async () => {
   });
 });
 
-it('Drain, Explain and Undrain tell who took an instance out, and why', async () => {
+it('Drain, Explain and Undrain report who drained an instance, and why', async () => {
   harness.traffic.register('web-1');
   harness.traffic.judge('web-1', timeout);
   harness.traffic.checks.push({ id: 'web-1', ageMs: 40, failure: timeout, refused: 'loopback address' });
@@ -64,7 +64,7 @@ it('Drain, Explain and Undrain tell who took an instance out, and why', async ()
   expect(v1.UndrainResponse.decode(await call('Undrain', undrain))).toMatchObject({ existed: true });
 });
 
-it('ListWatchers names watchers with what they have acknowledged, and silent members', async () => {
+it('ListWatchers returns watchers with their acknowledged revisions, and unresponsive members', async () => {
   const { hub } = harness.traffic.replica;
   const stream = hub.open({ send: () => true }, { identity: 'cert:cart', origin: '10.0.0.7:999' });
   harness.traffic.register('web-1');
@@ -80,14 +80,14 @@ it('ListWatchers names watchers with what they have acknowledged, and silent mem
   });
 });
 
-it('ReportHealth answers with the time until the next report', async () => {
+it('ReportHealth returns the time until the next report is due', async () => {
   const key = { namespace: 'shop', service: 'web', id: 'web-1' };
   const answer = await call('ReportHealth', v1.ReportHealthRequest.encode({ key, failing: true, incarnation: 3 }));
   expect(v1.ReportHealthResponse.decode(answer).ttlMs).toBe(30_000);
   expect(harness.traffic.reports).toEqual([{ name: key, failing: true, incarnation: 3 }]);
 });
 
-it('a wrong request is refused by the name of its field', async () => {
+it('an invalid request is rejected with the field name', async () => {
   const error = await failureOf(call('Drain', v1.DrainRequest.encode({ service: 'web' })));
   expect(detailsOf(error).badRequest?.fieldViolations).toMatchObject([{ field: 'selector' }]);
 });

@@ -1,4 +1,4 @@
-// What a call meets that is over before the loop comes to it.
+// Calls that expire or are cancelled before the event loop reaches them.
 import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +31,7 @@ class Harness {
 }
 
 describe('a unary call', () => {
-  it('that is past its deadline is refused with DEADLINE and not begun', async () => {
+  it('past its deadline is rejected with DEADLINE and never started', async () => {
     const h = new Harness();
     await h.call(h.clock.wallMs());
     expect(h.callers).toEqual([]);
@@ -43,7 +43,7 @@ describe('a unary call', () => {
     expect(h.observer.calls).toEqual([{ method: 'Register', outcome: 'DEADLINE_EXCEEDED', durationMs: 0 }]);
   });
 
-  it('has its deadline by the monotonic clock', async () => {
+  it('gets its deadline on the monotonic clock', async () => {
     const h = new Harness();
     h.clock.advance(500);
     await h.call(h.clock.wallMs() + 1);
@@ -54,7 +54,7 @@ describe('a unary call', () => {
     expect(h.outcomes).toEqual([null, null, null]);
   });
 
-  it('that is cancelled is not begun, and not answered', async () => {
+  it('that is cancelled is never started and gets no response', async () => {
     const h = new Harness();
     await h.call(Infinity, true);
     expect([h.callers, h.outcomes]).toEqual([[], []]);

@@ -79,7 +79,7 @@ describe('a Watch stream', () => {
     expect(harness.observer.calls).toMatchObject([{ method: 'Watch', outcome: 'CANCELLED' }]);
   });
 
-  it('hands on what a client acknowledges', async () => {
+  it('forwards client acknowledgements', async () => {
     harness = await Harness.start();
     const stream = harness.client().bidi('Watch');
     const result = drainedStream(stream);
@@ -97,7 +97,7 @@ describe('a Watch stream', () => {
     expect((await result).error).toBeUndefined();
   });
 
-  it('ends behind the snapshot of a single `once`', async () => {
+  it('ends after the snapshot of a single `once` watch', async () => {
     harness = await Harness.start();
     const stream = harness.client().bidi('Watch');
     stream.write(create(3, { once: true }));
@@ -136,7 +136,7 @@ describe('a Watch stream', () => {
     expect(harness.observer.streams.Watch).toBe(0);
   });
 
-  it('tells the client where no stream is to be had', async () => {
+  it('reports the error if the stream cannot be opened', async () => {
     harness = await Harness.start();
     harness.registry.openWatch = () => {
       throw new RollcallError('OVERLOADED', 'too many streams', { retryAfterMs: 100 });
@@ -152,7 +152,7 @@ describe('a Watch stream', () => {
 });
 
 describe('a watcher that does not read', () => {
-  it('holds back its own stream at the bound, and gets the rest when it reads again', async () => {
+  it('blocks only its own stream at the limit, and gets the rest when it resumes', async () => {
     const watchQueueBytesMax = 64 * 1024;
     harness = await Harness.start({ watchQueueBytesMax });
     const raw = openRaw(harness.port, 'Watch');
@@ -175,7 +175,7 @@ describe('a watcher that does not read', () => {
     };
     session.onDrained = sendAll;
     sendAll();
-    // What flow control lets through is taken; then the stream stands still.
+    // The stream stalls once the flow control window is full.
     let seen = -1;
     for (let still = 0; still < 30; still = seen === sent ? still + 1 : 0) {
       seen = sent;

@@ -20,7 +20,7 @@ const times = (count: number, make: (id: number) => Buffer): Buffer[] =>
   Array.from({ length: count }, (_, i) => make(2 * i + 1));
 const heldIn = (peer: WirePeer) => must(peer.held[0], 'a held call');
 
-/** So many bytes of a stream, in frames of the largest size. */
+/** Splits stream data into frames of the maximum size. */
 function dataOf(id: number, bytes: Buffer): Buffer[] {
   return Array.from({ length: Math.ceil(bytes.length / 16_384) }, (_, i) =>
     frameOf(data, 0, id, bytes.subarray(i * 16_384, (i + 1) * 16_384)),
@@ -31,13 +31,13 @@ const creditOf = (peer: WirePeer, id: number): number =>
   peer.of(windowUpdate, id).reduce((sum, { payload }) => sum + payload.readUInt32BE(0), 0);
 
 describe('calls', () => {
-  it('of one read are answered by one write', async () => {
+  it('from one read get their responses in one write', async () => {
     const peer = new WirePeer();
     await peer.send(...times(100, echo));
     expect([peer.writes, peer.dataOf(199), peer.endOf(199), peer.openCalls]).toEqual([1, hello, 'status 0', 0]);
   });
 
-  it('that are answered in many turns use the memory of one write again', async () => {
+  it('that respond over many turns reuse the write buffer', async () => {
     const peer = new WirePeer();
     await peer.send(wide, openOf(1, 'Hold'));
     const write = vi.spyOn(peer, 'write');
@@ -66,7 +66,7 @@ describe('calls', () => {
     expect([peer.calls, peer.openCalls, heldIn(peer).cancelled]).toEqual([1, 0, true]);
   });
 
-  it('end at their deadlines, each at its own', async () => {
+  it('each expire at their own deadline', async () => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Hold', [['grpc-timeout', '2S']]), openOf(3, 'Hold', [['grpc-timeout', '1000m']]));
     await peer.send(openOf(5, 'Hold', [['grpc-timeout', '99999999H']]), openOf(7, 'Hold', [['grpc-timeout', '1 S']]));
@@ -77,7 +77,7 @@ describe('calls', () => {
   });
 
   it.each(['', 'S', '1', '1s', '-1S', '1:S', '1/S', '123456789n'])(
-    'with the timeout "%s" are refused',
+    'with the timeout "%s" are rejected',
     async (text) => {
       const peer = new WirePeer();
       await peer.send(echo(1, ['grpc-timeout', text]));
@@ -85,7 +85,7 @@ describe('calls', () => {
     },
   );
 
-  it('whose client takes nothing are reset at their deadlines', async () => {
+  it('whose client does not read are reset at their deadlines', async () => {
     const peer = new WirePeer();
     await peer.send(settingOf(settingIds.initialWindowSize, 0), echo(1, ['grpc-timeout', '1S']));
     await peer.pass(1_000);
@@ -102,7 +102,7 @@ describe('calls', () => {
       undefined,
     ],
     ['a larger one', [frameOf(data, 0, 1, Buffer.of(0, ...wordOf(grpcLimits.receiveBytesMax + 1)))], 'status 8'],
-  ])('with %s end as gRPC says', async (_, frames, end) => {
+  ])('with %s end with the status that gRPC specifies', async (_, frames, end) => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Echo'), ...frames);
     expect([peer.endOf(1), peer.calls]).toEqual([end, 0]);
@@ -111,13 +111,13 @@ describe('calls', () => {
   it.each([
     [5, 'status 0'],
     [4, 'status 8'],
-  ])('with an answer of 5 bytes and a limit of %i end with %s', async (sendBytesMax, end) => {
+  ])('with a response of 5 bytes and a limit of %i end with %s', async (sendBytesMax, end) => {
     const peer = new WirePeer({ sendBytesMax });
     await peer.send(echo(1));
     expect(peer.endOf(1)).toBe(end);
   });
 
-  it('carry metadata both ways, also beyond one frame, and any text in a status', async () => {
+  it('carry metadata both ways, even across frames, and any text in a status', async () => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Hold', [['key-bin', 'AQI=,Aw']]));
     expect(heldIn(peer).metadata.get('key-bin')).toEqual([Buffer.of(1, 2), Buffer.of(3)]);
@@ -129,7 +129,7 @@ describe('calls', () => {
     expect(peer.of(continuation, 1).at(-1)?.headers).toMatchObject(trailers);
   });
 
-  it('that the server has ended lose what was on its way, and the connection stays', async () => {
+  it('ended by the server drop frames in flight, and keep the connection open', async () => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Unknown'));
     const trailers = frameOf(headers, endHeaders | endStream, 1, encodeHeaders([['late', 'yes']]));
@@ -137,7 +137,7 @@ describe('calls', () => {
     expect([peer.goAway, peer.of(reset, 1).length, peer.endOf(3)]).toEqual([undefined, 1, 'status 0']);
   });
 
-  it('have the date in their first headers, and a refusal names the encodings that the server takes', async () => {
+  it('include the date in their first headers, and list accepted encodings in a rejection', async () => {
     const peer = new WirePeer();
     await peer.send(echo(1), openOf(3, 'Echo', [['grpc-encoding', 'gzip']]));
     const before = new Date(peer.clock.wallMs()).toUTCString();
@@ -149,7 +149,7 @@ describe('calls', () => {
     expect(later).toMatchObject({ date: new Date(peer.clock.wallMs()).toUTCString() });
   });
 
-  it('of another protocol get a text when their request has ended', async () => {
+  it('that are not gRPC get a text response after the request ends', async () => {
     const peer = new WirePeer();
     const block = encodeHeaders(Object.entries({ ':method': 'GET', ':scheme': 'http', ':path': '/' }));
     await peer.send(frameOf(headers, endHeaders | endStream, 1, block));
@@ -160,8 +160,8 @@ describe('calls', () => {
   });
 });
 
-describe('windows', () => {
-  it('hold an answer back until the client opens them, and its status after it', async () => {
+describe('flow control windows', () => {
+  it('hold back a response and its status until the client opens them', async () => {
     const peer = new WirePeer();
     await peer.send(settingOf(settingIds.initialWindowSize, 3), echo(1));
     expect([peer.dataOf(1).length, peer.endOf(1)]).toEqual([3, undefined]);
@@ -171,7 +171,7 @@ describe('windows', () => {
     expect([peer.dataOf(1), peer.endOf(1)]).toEqual([hello, 'status 0']);
   });
 
-  it('let a small answer pass a large one that waits for the window of the connection', async () => {
+  it('let a small response overtake a large one that waits for the connection window', async () => {
     const peer = new WirePeer();
     await peer.send(settingOf(settingIds.initialWindowSize, 2 ** 30), openOf(1, 'Hold'));
     heldIn(peer).write(Buffer.alloc(1_000_000));
@@ -180,7 +180,7 @@ describe('windows', () => {
     expect([peer.dataOf(1).length + hello.length, peer.endOf(3)]).toEqual([65_535 + 20_000, 'status 0']);
   });
 
-  it('stay shut while a handler reads nothing, and a byte beyond them ends the stream', async () => {
+  it('stay closed while a handler does not read, and exceeding them resets the stream', async () => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Hold'), ...dataOf(1, Buffer.alloc(65_535)));
     expect([creditOf(peer, 1), peer.endOf(1)]).toEqual([0, undefined]);
@@ -188,7 +188,7 @@ describe('windows', () => {
     expect([peer.endOf(1), peer.goAway]).toEqual([`reset ${errorCodes.flowControl}`, undefined]);
   });
 
-  it('open for so many large requests at a time, and for the next when one has gone', async () => {
+  it('open for a limited number of large requests, and for the next when one ends', async () => {
     const peer = new WirePeer();
     const mib = 2 ** 20;
     const count = grpcLimits.largeRequestsBytesMax / mib + 1;
@@ -205,7 +205,7 @@ describe('windows', () => {
 });
 
 describe('a client that reads nothing', () => {
-  it('is not read, and its handlers hear of no progress, until it reads again', async () => {
+  it('is paused, and its handlers get no write callbacks, until it reads again', async () => {
     const peer = new WirePeer();
     await peer.send(wide, openOf(1, 'Hold'));
     peer.reads = false;
@@ -219,7 +219,7 @@ describe('a client that reads nothing', () => {
     expect([peer.isPaused, sent, peer.dataOf(1).length]).toEqual([false, 1, 2_000_005]);
   });
 
-  it('later gets its own answer, whatever others were sent meanwhile', async () => {
+  it('later gets its own response intact, despite writes to other clients', async () => {
     const [slow, quick] = [new WirePeer(), new WirePeer()];
     for (const peer of [slow, quick]) await peer.send(wide, openOf(1, 'Hold'));
     slow.reads = false;
@@ -232,7 +232,7 @@ describe('a client that reads nothing', () => {
     expect(slow.dataOf(1).equals(messageOf(answer))).toBe(true);
   });
 
-  it('does not hold a large buffer for a small answer', async () => {
+  it('does not hold a large buffer for a small response', async () => {
     const [slow, quick] = [new WirePeer(), new WirePeer()];
     for (const peer of [slow, quick]) await peer.send(wide, openOf(1, 'Hold'));
     heldIn(quick).write(Buffer.alloc(60_000));
@@ -243,7 +243,7 @@ describe('a client that reads nothing', () => {
     expect(write.mock.calls[0]?.[0].buffer.byteLength).toBeLessThan(20_000);
   });
 
-  it('gets no new stream from the limit of unsent bytes on', async () => {
+  it('cannot open streams at the limit of unsent bytes', async () => {
     const peer = new WirePeer({ sessionMemoryMb: 1 });
     await peer.send(settingOf(settingIds.initialWindowSize, 0), openOf(1, 'Hold'));
     heldIn(peer).write(Buffer.alloc(1e6 - 6));
@@ -281,7 +281,7 @@ describe('floods', () => {
   it.each([
     [grpcLimits.earlyResetMs, undefined],
     [grpcLimits.earlyResetMs - 1, errorCodes.enhanceYourCalm],
-  ])('of resets count only for calls that have not waited: after %i ms', async (ms, code) => {
+  ])('of resets count only streams that are reset early: after %i ms', async (ms, code) => {
     const peer = new WirePeer();
     for (let first = 0; first < 4_000 && !peer.isEnded; first += 200) {
       await peer.send(...times(100, (id) => openOf(first + id, 'Hold')));
@@ -291,7 +291,7 @@ describe('floods', () => {
     expect([peer.goAway, peer.openCalls]).toEqual([code, 0]);
   });
 
-  it('are none if they come slowly, or with answers', async () => {
+  it('are not triggered by slow frames, or frames that accompany responses', async () => {
     const peer = new WirePeer();
     await peer.send(...times(idleFramesMax, () => pinged));
     await peer.pass(1_000);
@@ -307,7 +307,7 @@ describe('pings', () => {
   const pingOf = (number: number): Buffer => frameOf(ping, 0, 0, Buffer.alloc(8, number));
   const answered = (peer: WirePeer): (number | undefined)[] => peer.of(ping, 0).map(({ payload }) => payload[0]);
 
-  it('that measure a small answer wait if they follow the last one closely', async () => {
+  it('after a small response are delayed if they closely follow the last ping', async () => {
     const peer = new WirePeer();
     await peer.send(echo(1));
     await peer.send(pingOf(1), echo(3));
@@ -318,7 +318,7 @@ describe('pings', () => {
     expect(answered(peer)).toEqual([1, 2]);
   });
 
-  it('are answered at once without data between them, or after a pause', async () => {
+  it('are acknowledged immediately without data in between, or after a pause', async () => {
     const peer = new WirePeer();
     await peer.send(pingOf(1), pingOf(2), echo(1));
     await peer.pass(pingHoldMs);
@@ -326,7 +326,7 @@ describe('pings', () => {
     expect(answered(peer)).toEqual([1, 2, 3]);
   });
 
-  it('wait no longer when much data was sent, so that the window of the client can grow', async () => {
+  it("are released once enough data was sent, so that the client's window can grow", async () => {
     const peer = new WirePeer();
     await peer.send(pingOf(1), openOf(1, 'Hold'));
     heldIn(peer).write(Buffer.alloc(pingHoldBytesMax - 11));
@@ -339,7 +339,7 @@ describe('pings', () => {
     expect(answered(peer)).toEqual([1, 2]);
   });
 
-  it('are all answered in order if the client sends another while one waits', async () => {
+  it('are acknowledged in order if another arrives while one is held', async () => {
     const peer = new WirePeer();
     await peer.send(pingOf(1), echo(1));
     await peer.send(pingOf(2), pingOf(3));
@@ -351,7 +351,7 @@ describe('header blocks', () => {
   it.each([
     [0, 'status 0'],
     [1, 'status 8'],
-  ])('that are %i bytes above the limit end with %s, and the connection goes on', async (more, end) => {
+  ])('that are %i bytes above the limit end with %s, and the connection stays open', async (more, end) => {
     const sizeOf = (block: Buffer): number =>
       must(new HeaderDecoder().decode(block, Infinity), 'fields').reduce(
         (sum, each) => sum + each.name.length + each.value.length + 32,
@@ -366,14 +366,14 @@ describe('header blocks', () => {
   it.each([
     [0, undefined],
     [1, errorCodes.enhanceYourCalm],
-  ])('with %i frames above the limit make the GOAWAY %s', async (more, code) => {
+  ])('with %i frames above the limit cause GOAWAY %s', async (more, code) => {
     const peer = new WirePeer();
     const between = times(grpcLimits.headerFramesMax - 2 + more, () => frameOf(continuation, 0, 1));
     await peer.send(frameOf(headers, 0, 1, blockOf('Hold')), ...between, frameOf(continuation, endHeaders, 1));
     expect([peer.goAway, peer.calls]).toEqual([code, 1 - more]);
   });
 
-  it('are read as the examples of RFC 7541, C.4, with the code of Huffman and the dynamic table', () => {
+  it('decode the examples of RFC 7541 C.4, with Huffman coding and the dynamic table', () => {
     const decoder = new HeaderDecoder();
     const blocks = [
       '828684418cf1e3c2e5f23a6ba0ab90f4ff',
@@ -393,7 +393,7 @@ describe('header blocks', () => {
     ]);
   });
 
-  it('keep no more than a table has, and a small block that names much is too large', () => {
+  it('respect the table size, and are rejected if they expand beyond the limit', () => {
     const kept = (valueBytes: number): Buffer =>
       Buffer.of(0x40, ...encodeHeaders([['a', 'x'.repeat(valueBytes)]]).subarray(1));
     const decoder = new HeaderDecoder();
@@ -402,7 +402,7 @@ describe('header blocks', () => {
     expect(() => decoder.decode(Buffer.concat([kept(4_096 - 32), Buffer.of(0xbe)]), 16_384)).toThrow('table index');
   });
 
-  it('begin with the size of the table after the client has changed it', async () => {
+  it('start with a table size update after the client changes the size', async () => {
     const peer = new WirePeer();
     await peer.send(settingOf(settingIds.headerTableSize, 0), echo(1));
     expect(peer.of(headers, 1).map(({ payload }) => payload[0] === 0x20)).toEqual([true, false]);
@@ -429,7 +429,7 @@ it.each([
     frameOf(headers, endHeaders, 1, Buffer.from('018100', 'hex')),
     errorCodes.compression,
   ],
-])('%s makes the GOAWAY that HTTP/2 asks for', async (_, bytes, code) => {
+])('%s causes the GOAWAY that HTTP/2 requires', async (_, bytes, code) => {
   const peer = new WirePeer();
   await peer.send(bytes);
   expect([peer.goAway, peer.isEnded]).toEqual([code, code !== undefined]);
@@ -439,7 +439,7 @@ describe('a connection', () => {
   const { closeMsMax, connectionIdleMs, keepaliveTimeMs, keepaliveTimeoutMs } = grpcLimits;
   const pong = frameOf(ping, frameFlags.ack, 0, Buffer.alloc(8));
 
-  it('is cut when the answer to a ping is late, and not before', async () => {
+  it('is closed exactly at the ping timeout', async () => {
     const peer = new WirePeer();
     await peer.pass(keepaliveTimeMs + keepaliveTimeoutMs - 1);
     await peer.send(pong, openOf(1, 'Hold'));
@@ -463,7 +463,7 @@ describe('a connection', () => {
     expect(peer.goAway).toBe(code);
   });
 
-  it('that drains serves open calls, refuses new ones, and is destroyed if the client leaves it open', async () => {
+  it('that drains serves open calls, rejects new ones, and is destroyed if the client leaves it open', async () => {
     const peer = new WirePeer();
     await peer.send(openOf(1, 'Echo'));
     peer.server.drain();

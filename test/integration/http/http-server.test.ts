@@ -21,7 +21,7 @@ let report: HealthReport = healthOf(replica);
 let scrapes = 0;
 let text: () => Promise<string> = async () => 'rollcall_up 1\n';
 
-/** Pieces that were asked for. */
+/** Number of body chunks produced. */
 let pieces = 0;
 const pieceUnits = 100_000;
 const streamed: Route = {
@@ -93,7 +93,7 @@ async function rawSocket(): Promise<{ readonly socket: Socket; closed: boolean; 
 }
 
 describe('the HTTP port', () => {
-  it('gives metrics, health and life', async () => {
+  it('serves metrics, health and liveness', async () => {
     await start();
     const metrics = await ask('/metrics');
     expect(metrics).toMatchObject({ status: 200, body: 'rollcall_up 1\n' });
@@ -114,7 +114,7 @@ describe('the HTTP port', () => {
     });
   });
 
-  it('answers 503 and why while the member does not serve', async () => {
+  it('returns 503 with a reason while the member is not serving', async () => {
     await start();
     report = healthOf({ ...replica, phase: 'forming', waitingFor: 'b, c' });
     const health = await ask('/healthz');
@@ -128,7 +128,7 @@ describe('the HTTP port', () => {
     report = healthOf(replica);
   });
 
-  it('answers HEAD without a body, and nothing else than GET and HEAD', async () => {
+  it('serves HEAD without a body, and rejects methods other than GET and HEAD', async () => {
     await start();
     const head = await ask('/metrics', 'HEAD');
     expect(head).toMatchObject({ status: 200, body: '' });
@@ -142,7 +142,7 @@ describe('the HTTP port', () => {
   });
 
   it.each(['/', '/metrics/', '/healthz/x', '/../metrics', '/%6detrics', '//metrics'])(
-    'says at %s what there is',
+    'lists the available paths in the 404 for %s',
     async (path) => {
       await start();
       const answer = await ask(path);
@@ -151,7 +151,7 @@ describe('the HTTP port', () => {
     },
   );
 
-  it('makes one scrape for all who ask meanwhile', async () => {
+  it('shares one scrape among concurrent requests', async () => {
     await start();
     let release: (body: string) => void = () => undefined;
     text = () => new Promise((resolve) => (release = resolve));
@@ -165,7 +165,7 @@ describe('the HTTP port', () => {
     expect(scrapes).toBeLessThanOrEqual(2);
   });
 
-  it('tells its owner where metrics cannot be made, and goes on', async () => {
+  it('reports a failed scrape to onError, and keeps serving', async () => {
     await start();
     text = async () => {
       throw new Error('broken');
@@ -176,7 +176,7 @@ describe('the HTTP port', () => {
     expect((await ask('/metrics')).status).toBe(200);
   });
 
-  it('makes an answer no faster than its client reads it, and no further than that', async () => {
+  it('produces a response only as fast and as far as the client reads', async () => {
     await start();
     pieces = 0;
     const slow = await rawSocket();
@@ -204,7 +204,7 @@ describe('the HTTP port', () => {
     ['PERMISSION_DENIED', 403, {}],
     ['OVERLOADED', 429, { 'retry-after': '2' }],
     ['NOT_SERVING', 503, { 'retry-after': '2' }],
-  ] as const)('refuses for %s with the status %i and the reason', async (reason, status, headers) => {
+  ] as const)('rejects %s with status %i and the reason', async (reason, status, headers) => {
     await start();
     refusal = new RollcallError(reason, 'because', 'retry-after' in headers ? { retryAfterMs: 1_200 } : {});
     expect(await ask('/refused')).toMatchObject({ status, headers, body: 'because\n' });
@@ -238,14 +238,14 @@ describe('the HTTP port', () => {
     expect(errors).toEqual([]);
   });
 
-  it('cuts a connection on which nothing moves', async () => {
+  it('closes an idle connection', async () => {
     await start({ socketTimeoutMs: 100 });
     const silent = await rawSocket();
     await until(() => silent.closed, 'it is cut');
     expect(silent.received).toBe('');
   });
 
-  it('answers a call that takes longer than a client may be silent', async () => {
+  it('completes a call that takes longer than the idle timeout', async () => {
     await start({ socketTimeoutMs: 100 });
     let release: (body: string) => void = () => undefined;
     text = () => new Promise((resolve) => (release = resolve));
@@ -275,7 +275,7 @@ it.each([
   ['has lost its leader', { leader: '' }, 60_000, true],
   ['has heard no leader since its start', { leader: '' }, unknownAgeMs, false],
   ['is fenced', { fenced: true }, 0, false],
-] as const)('a member that %s is ready for clients or not', (_name, change, ageMs, expected) => {
+] as const)('reports readiness for a member that %s', (_name, change, ageMs, expected) => {
   expect(isReady(healthOf({ ...replica, ...change }), ageMs)).toBe(expected);
 });
 
@@ -291,7 +291,7 @@ describe('healthOf', () => {
     ['without a leader', { leader: '' }, 'no-leader'],
     ['behind by the bound', { commit: applyLagEntriesMax + 9 }, undefined],
     ['behind by more', { commit: applyLagEntriesMax + 10 }, 'apply-lag'],
-  ] as const)('of a member that is %s', (_name, change, reason) => {
+  ] as const)('describes a member that is %s', (_name, change, reason) => {
     const health = healthOf({ ...replica, ...change });
     expect(health.serving).toBe(reason === undefined);
     expect(health.reason).toBe(reason);

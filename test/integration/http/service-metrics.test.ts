@@ -12,7 +12,7 @@ const clock = new SystemClock();
 const callers: Identity[] = [];
 let server: HttpServer;
 
-/** Asks a port that has these counts for everybody. */
+/** Scrapes a server that returns these counts to every caller. */
 async function scrape(found: readonly ServiceCount[], authorization?: string) {
   const of = async (caller: Identity): Promise<ServicesCounted> => {
     callers.push(caller);
@@ -51,7 +51,7 @@ const count = (service: string, registered = 0, callable = 0, degraded = false):
 
 afterEach(() => server.stop(100));
 
-it('each service has three metrics, and no name can break a line', async () => {
+it('each service has three metrics, with escaped label values', async () => {
   const { status, type, body } = await scrape([count('web', 3, 2), count('db', 1, 0, true), count('a"\\\nb')]);
   expect([status, type]).toEqual([200, 'text/plain; version=0.0.4; charset=utf-8']);
   expect(body).toBe(`# HELP rollcall_service_instances Instances registered.
@@ -72,7 +72,7 @@ rollcall_service_degraded{namespace="default",service="a\\"\\\\\\nb"} 0
 `);
 });
 
-it('a long answer is complete', async () => {
+it('a long response is complete', async () => {
   const { body } = await scrape(Array.from({ length: 1_234 }, (_, i) => count(`web-${i}`, i)));
   expect(body.match(/^rollcall_service_instances\{/gm)).toHaveLength(1_234);
   expect(body).toContain('rollcall_service_instances{namespace="default",service="web-1233"} 1233\n');
@@ -85,7 +85,7 @@ it.each([
   ['an expired token', 'Bearer bad', { actor: 'anonymous' }, 401],
   ['a token that nobody here can check', 'Bearer rct_x', { actor: 'anonymous' }, 401],
   ['a password', 'Basic YTpi', { actor: 'anonymous' }, 200],
-])('a request with %s comes from its identity', async (_name, authorization, caller, status) => {
+])('identifies the caller of a request with %s', async (_name, authorization, caller, status) => {
   expect((await scrape([], authorization)).status).toBe(status);
   expect(callers.at(-1)).toMatchObject({ ...caller, origin: expect.stringMatching(/^127\.0\.0\.1:\d+$/) });
 });

@@ -5,7 +5,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { httpLimits, HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { textType } from '../../../src/daemon/http/routes.ts';
 
-/** Serves a body that fails after so many pieces. */
+/** Serves a body that fails after this many pieces. */
 async function serve(pieces: number, socketTimeoutMs = 600_000) {
   const [onClosed, onEnded, onError] = [vi.fn<() => void>(), vi.fn<() => void>(), vi.fn<() => void>()];
   async function* body(): AsyncGenerator<string> {

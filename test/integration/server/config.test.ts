@@ -22,7 +22,7 @@ listen:
   peer: 127.0.0.1:7411
   http: 127.0.0.1:7412
 `;
-/** Lines of `minimal` by what stands in them. */
+/** Finds the line of `minimal` that contains the text. */
 const lineOf = (text: string): number => minimal.split('\n').findIndex((line) => line.includes(text)) + 1;
 const nextLine = minimal.split('\n').length;
 
@@ -39,7 +39,7 @@ function problemsIn(text: string): readonly string[] {
 describe('a minimal configuration', () => {
   const config = memberConfigOf(minimal, 'm.yaml', '/srv');
 
-  it('has the defaults for the rest', () => {
+  it('uses defaults for omitted keys', () => {
     expect(config).toMatchObject({
       insecure: false,
       stopGraceMs: 5_000,
@@ -59,7 +59,7 @@ describe('a minimal configuration', () => {
     });
   });
 
-  it('has the addresses parsed, and the directory relative to the working directory', () => {
+  it('parses addresses, and resolves the directory against the working directory', () => {
     expect(config.dataDirectory).toBe('/srv/data/a');
     expect(config.listen.http).toEqual({ host: '127.0.0.1', port: 7_412 });
     expect(config.initialMembers[1]).toEqual({
@@ -83,7 +83,7 @@ describe('values', () => {
     ['64\u00a0MiB', 64 * 2 ** 20],
     ['1048576', 2 ** 20],
     ['1024 KiB', 2 ** 20],
-  ])('take %s as bytes', (text, bytes) => {
+  ])('parse %s as bytes', (text, bytes) => {
     const config = memberConfigOf(`${minimal}storage:\n  logKeepBytes: ${text}\n`, 'm.yaml', '/srv');
     expect(config.storage.logKeepBytes).toBe(bytes);
   });
@@ -96,7 +96,7 @@ describe('values', () => {
     expect(problemsIn(minimal.replace('client: 127.0.0.1:7410\n', `client: ${address}\n`))).toEqual([]);
   });
 
-  it('let a member listen where others reach it, when that is said to be insecure', () => {
+  it('allow a non-loopback listener with `insecure: true`', () => {
     const open = minimal.replaceAll(/(client|peer|http): 127\.0\.0\.1:/g, '$1: 0.0.0.0:');
     expect(problemsIn(open)).toHaveLength(3);
     expect(problemsIn(`${open}insecure: true\n`)).toEqual([]);
@@ -321,7 +321,7 @@ const refusals: readonly (readonly [string, (text: string) => string, number, Re
   ['nothing', () => '# only a comment\n', 1, /^has no keys/],
 ];
 
-describe('a configuration is refused for', () => {
+describe('a configuration is rejected for', () => {
   it.each(refusals)('%s', (_name, edit, line, message) => {
     const text = edit(minimal);
     expect(text).not.toBe(minimal);
@@ -332,7 +332,7 @@ describe('a configuration is refused for', () => {
     expect(Number(shownLine)).toBe(line);
   });
 
-  it('all that is wrong with it at once, in the order of its lines', () => {
+  it('several problems, all reported in line order', () => {
     const text = `${minimal
       .replace('memberId: a', 'memberId: z')
       .replace('id: c', 'id: b')
@@ -351,7 +351,7 @@ describe('a configuration is refused for', () => {
 });
 
 describe('an even number of members', () => {
-  it('is warned of', () => {
+  it('causes a warning', () => {
     const text = minimal.replace(/ {2}- \{id: c.*\n/, '');
     const { warnings } = memberConfigOf(text, 'm.yaml', '/srv');
     expect(warnings.map(shownProblem)).toEqual([
@@ -371,7 +371,7 @@ describe('${HOSTNAME}', () => {
     });
   });
 
-  it('is text, whatever the machine is called', () => {
+  it('cannot inject YAML through the host name', () => {
     const odd = (): unknown => memberConfigOf(shared, 'm.yaml', '/srv', { HOSTNAME: 'a\nlearner: true' });
     expect(odd).toThrow(/^m\.yaml:\d+: memberId: /);
   });
@@ -380,7 +380,7 @@ describe('${HOSTNAME}', () => {
 describe('a member that joins', () => {
   const two = minimal.replace(/ {2}- \{id: c.*\n/, '');
 
-  it('is not warned of a list that forms nothing', () => {
+  it('gets no warning about an even number of initial members', () => {
     expect(memberConfigOf(`${two}join: ["127.0.0.1:7420"]\n`, 'm.yaml', '/srv')).toMatchObject({
       join: ['127.0.0.1:7420'],
       learner: false,
@@ -394,7 +394,7 @@ describe('a member that joins', () => {
     ['an address without a port', '[127.0.0.1]', /^join\[0\]: is "127\.0\.0\.1"; write host:port/],
     ['a wildcard', '["0.0.0.0:7420"]', /^join\[0\]: is "0\.0\.0\.0:7420"; others cannot connect to it/],
     ['too many', JSON.stringify(Array.from({ length: 65 }, (_, i) => `h:${i + 1}`)), /^join: has more than 64/],
-  ])('is refused %s', (_name, value, message) => {
+  ])('rejects %s as the join list', (_name, value, message) => {
     const [problem = '', ...more] = problemsIn(`${minimal}join: ${value}\n`);
     expect([problem.replace(/^m\.yaml:\d+: /, ''), more]).toEqual([expect.stringMatching(message), []]);
     const most = JSON.stringify(Array.from({ length: 64 }, (_, i) => `h:${i + 1}`));
@@ -403,12 +403,12 @@ describe('a member that joins', () => {
 });
 
 describe('a file', () => {
-  it('that cannot be read is told by name, with what to do', async () => {
+  it('that cannot be read is reported with its name and advice', async () => {
     await expect(loadConfig('no-such.yaml', root)).rejects.toThrow(/^no-such\.yaml: does not exist; copy/);
     await expect(loadConfig('cluster-configs', root)).rejects.toThrow(/^cluster-configs: is a directory/);
   });
 
-  it('that is no text or far too large is refused', async () => {
+  it('that is binary or too large is rejected', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'rollcall-config-'));
     try {
       await writeFile(join(folder, 'large.yaml'), Buffer.alloc(1024 * 1024 + 1, 0x23));
@@ -487,7 +487,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
   });
 });
 
-/** What the schema makes of a value written at `path`. */
+/** Parses a value at `path` with the schema. */
 function parsedAs(path: string, shown: string): unknown {
   const [group, name] = path.split('.');
   const added = name === undefined ? `${path}: ${shown}\n` : `${group}:\n  ${name}: ${shown}\n`;

@@ -26,11 +26,11 @@ describe('the data directory', () => {
     ['${DATA}/a', '/srv/data/a'],
     ['$DATA/$DATA', '/srv/data/srv/data'],
     ['a~/b', '/srv/a~/b'],
-  ])('written as %s is as a shell reads it', (written, path) => {
+  ])('expands %s like a shell', (written, path) => {
     expect(configWith(written)).toMatchObject({ dataDirectory: path, warnings: [] });
   });
 
-  it('is the path as written where a member has its data there, with a warning', () => {
+  it('uses the literal path, with a warning, if it already has member data', () => {
     const literal = join(home, '~/data');
     mkdirSync(literal, { recursive: true });
     expect(configWith('~/data', home).dataDirectory).toBe(join(home, 'data'));
@@ -43,7 +43,7 @@ describe('the data directory', () => {
     ]);
   });
 
-  it('is refused if it begins with the home of another user, unless a member has its data there', () => {
+  it('is rejected if it starts with ~user, unless it already has member data', () => {
     expect(() => configWith('~rollcall/data', home)).toThrow(
       /^m\.yaml:1: dataDirectory: begins with the home directory/,
     );
@@ -53,12 +53,12 @@ describe('the data directory', () => {
     expect(configWith('~rollcall/data', home)).toMatchObject({ dataDirectory: literal, warnings: [] });
   });
 
-  it('is refused where it names a variable that is not set', () => {
+  it('is rejected if it uses an unset variable', () => {
     expect(() => configWith('${DTA}/a')).toThrow(/^m\.yaml:1: dataDirectory: names the variable DTA, which is not set/);
   });
 });
 
-it('a user without a home needs none, unless the path begins with ~', () => {
+it('a home directory is required only if the path starts with ~', () => {
   const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
     throw new Error('uv_os_homedir returned ENOENT');
   });

@@ -21,7 +21,7 @@ writeFileSync(paths.certificate, own.certificate);
 writeFileSync(paths.key, own.key);
 writeFileSync(paths.memberCa, authority.certificate);
 
-it('a certificate that is missing is told once, and again after it was there', async () => {
+it('a missing certificate is reported once each time it disappears', async () => {
   const clock = new ManualClock();
   const refusals: string[] = [];
   const onRefused = ({ message }: Error): void => void refusals.push(message);
@@ -39,7 +39,7 @@ it('a certificate that is missing is told once, and again after it was there', a
   }
 });
 
-it('an authority without the one that signed it is refused by `rollcall check`', async () => {
+it('`rollcall check` rejects a CA without its issuer', async () => {
   const clientCa = fileOf('clients.crt');
   writeFileSync(clientCa, own.certificate);
   const expiry = (): Promise<number> => expiryOf({ ...paths, clientCa }, 'a');

@@ -45,7 +45,7 @@ async function linesIn(path = file): Promise<Record<string, unknown>[]> {
 }
 
 describe('the audit log', () => {
-  it('has a line with time for each change, and nothing that is no field of it', async () => {
+  it('writes a timestamped line for each change, with only the known fields', async () => {
     log.write({ ...change, token: 'planted-secret' } as AuditEvent);
     log.write({ ...change, revision: 8 });
     const time = '2026-01-01T00:00:00.000Z';
@@ -55,7 +55,7 @@ describe('the audit log', () => {
     ]);
   });
 
-  it('shortens and escapes whatever texts it gets, and stays readable', async () => {
+  it('truncates and escapes arbitrary strings, and stays parseable', async () => {
     const points = fc.array(fc.nat(0x10ffff), { maxLength: auditBounds.textUnitsMax });
     const text = points.map((each) => String.fromCodePoint(...each));
     const odd = fc.constantFrom('\n', '\u0085', '\u2028', '\u202e', '\u2066', '\u{e0001}', '\ud800', '"');
@@ -86,7 +86,7 @@ describe('the audit log', () => {
     expect(revisions).toEqual(Array.from(revisions, (_, i) => begin + i));
   });
 
-  it('continues a file whose last line was cut', async () => {
+  it('appends to a file whose last line was truncated', async () => {
     await writeFile(file, '{"time":');
     log.write(change);
     await log.flush();
@@ -94,7 +94,7 @@ describe('the audit log', () => {
   });
 });
 
-describe('an audit log that logrotate takes care of', () => {
+describe('an audit log managed by logrotate', () => {
   const rotations: Readonly<Record<string, (to: string) => Promise<void>>> = {
     create: async (to) => {
       await rename(file, to);
@@ -107,7 +107,7 @@ describe('an audit log that logrotate takes care of', () => {
     },
   };
 
-  it.each(Object.keys(rotations))('keeps every line with "%s", beyond its own size too', async (mode) => {
+  it.each(Object.keys(rotations))('keeps every line with "%s", even beyond its own size limit', async (mode) => {
     const lineBytes = Buffer.byteLength(JSON.stringify({ time: '2026-01-01T00:00:00.000Z', ...change })) + 5;
     // Nearly one file before the rotation, and more than another one after it.
     const count = Math.floor((1.8 * maxBytes) / lineBytes);
@@ -129,8 +129,8 @@ describe('an audit log that logrotate takes care of', () => {
   });
 });
 
-describe('equal refusals', () => {
-  it('become one line at once and one with their number after a minute', async () => {
+describe('identical rejections', () => {
+  it('produce one line immediately, and one with their count after a minute', async () => {
     for (let i = 0; i < 5; i++) log.write({ ...refusal, origin: `127.0.0.1:${i}` });
     log.write({ ...refusal, target: 'default/web/web-2' });
     expect(await linesIn()).toHaveLength(2);
@@ -143,13 +143,13 @@ describe('equal refusals', () => {
     expect(await linesIn()).toHaveLength(4);
   });
 
-  it('that are still counted are written when the log closes', async () => {
+  it('have their pending count written when the log closes', async () => {
     for (let i = 0; i < 3; i++) log.write(refusal);
     await log.close();
     expect((await linesIn()).map(({ count }) => count)).toEqual([undefined, 2]);
   });
 
-  it('are only counted together once there are too many different ones', async () => {
+  it('share one count once there are too many distinct ones', async () => {
     const { refusalsMax } = auditBounds;
     for (let i = 0; i < refusalsMax + 10; i++) log.write({ ...refusal, target: `${i}` });
     expect(await linesIn()).toHaveLength(refusalsMax);
@@ -162,8 +162,8 @@ describe('equal refusals', () => {
   });
 });
 
-describe('lines for which the disk is too slow', () => {
-  it('are dropped, and their number is written', async () => {
+describe('an audit log on a slow or failing disk', () => {
+  it('drops lines and records how many', async () => {
     // Nothing reaches the disk within one turn of the event loop.
     const count = 1_000;
     const long = '\u0001'.repeat(auditBounds.textUnitsMax);
@@ -175,7 +175,7 @@ describe('lines for which the disk is too slow', () => {
     expect(failures).toEqual([]);
   });
 
-  it('is opened at the start, and a failure is reported before there is a line', async () => {
+  it('reports a failure to open at startup, before the first line', async () => {
     log.open();
     expect(await linesIn()).toEqual([]);
     await log.close();
@@ -185,7 +185,7 @@ describe('lines for which the disk is too slow', () => {
     expect(failures).toEqual([expect.stringMatching(/^ENOENT/)]);
   });
 
-  it('or that it does not take are told once, and the log goes on when it does', async () => {
+  it('reports write failures once, and resumes when the disk recovers', async () => {
     const path = join(dirname(file), 'later', 'audit.log');
     log = logAt(path);
     log.write(change);

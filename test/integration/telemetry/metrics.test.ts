@@ -36,7 +36,7 @@ async function valueOf(series: string): Promise<number | undefined> {
 }
 
 describe('MemberMetrics', () => {
-  it('asks the member at each scrape', async () => {
+  it("reads the member's state on each scrape", async () => {
     const peer = {
       memberId: 'b',
       address: 'x',
@@ -104,7 +104,7 @@ describe('MemberMetrics', () => {
     expect(await valueOf('rollcall_peer_connected{peer="b"}')).toBeUndefined();
   });
 
-  it('gives what only grows as a counter, and under its first name as well', async () => {
+  it('exports monotonic values as counters, and under their original gauge names', async () => {
     let grown = 1;
     metrics.bind({
       status: () => sampleStatus.replica,
@@ -139,14 +139,14 @@ describe('MemberMetrics', () => {
     expect(await metrics.text()).toContain('\n# TYPE rollcall_peer_dropped_batches_total counter\n');
   });
 
-  it('gives text before a member is bound, and two members two registries', async () => {
+  it('can be scraped before bind, and uses a separate registry per member', async () => {
     expect(await metrics.text()).toContain('# HELP rollcall_raft_term');
     new MemberMetrics().term.set(9);
     expect(await valueOf('rollcall_raft_term')).toBe(0);
     expect(metrics.contentType).toContain('text/plain');
   });
 
-  it('has the prefix, a help text, and few labels in every metric of ours', async () => {
+  it('gives every Rollcall metric the prefix, a help text and few labels', async () => {
     const allowed = ['method', 'code', 'cause', 'role', 'peer', 'file', 'event', 'kind', 'le'];
     const ours = (await metrics.registry.getMetricsAsJSON()).filter(({ name }) => name.startsWith('rollcall_'));
     expect(ours.length).toBeGreaterThan(40);
@@ -186,7 +186,7 @@ describe('countReplicaEvent', () => {
     expect(await valueOf(series)).toBe(value);
   });
 
-  it('leaves alone what the status tells', () => {
+  it('ignores events that the status covers', () => {
     countReplicaEvent(metrics, { kind: 'forming', waitingFor: 'b' });
     countReplicaEvent(metrics, { kind: 'connected', peer: 'b' });
     expect(lines).toEqual([]);
@@ -236,7 +236,7 @@ describe('GrpcTelemetry', () => {
 });
 
 describe('measuredDisk', () => {
-  it('is the same disk, with durable writes counted and the slow ones logged', async () => {
+  it('delegates to the disk, counts durable writes and logs slow ones', async () => {
     const clock = new ManualClock();
     const memory = new MemoryDisk();
     const disk = measuredDisk(memory, clock, diskWriteRecorder({ metrics, logger, slowMs: 100 }));
@@ -267,7 +267,7 @@ describe('measuredDisk', () => {
 });
 
 describe('LoopMonitor', () => {
-  it('leaves the lags of the loop as they are with the defaults of prom-client', async () => {
+  it("reports event loop lag as with prom-client's defaults", async () => {
     for (const name of ['min', 'p50']) {
       // Waits for a quiet moment. Without the correction, no lag would ever be below the resolution.
       await expect
@@ -281,7 +281,7 @@ describe('LoopMonitor', () => {
     expect(await metrics.text()).not.toMatch(/^nodejs_eventloop_lag\w+ -/m);
   });
 
-  it('sees the loop stand still', async () => {
+  it('detects an event loop stall', async () => {
     const clock = new SystemClock();
     const monitor = new LoopMonitor({ metrics, logger, clock, slowMs: 80 });
     try {

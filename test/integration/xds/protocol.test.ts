@@ -39,7 +39,7 @@ function portsOf(answer: XdsAnswer): number[] {
   return all.flatMap(({ lbEndpoints }) => lbEndpoints.map((each) => each.endpoint.address.socketAddress.portValue));
 }
 
-/** Nothing else comes before the answer to a first request of another type. Once for a stream. */
+/** Asserts that nothing arrives before the response to a first request of another type. Works once per stream. */
 async function expectSilence(xds: XdsClient): Promise<void> {
   await sleep(150);
   xds.send('Listener');
@@ -54,7 +54,7 @@ function listOf(...names: readonly string[]): object {
   return { listValue: { values: names.map((stringValue) => ({ stringValue })) } };
 }
 
-describe('complete discovery', () => {
+describe('state-of-the-world discovery', () => {
   it('has listener, routes, cluster and endpoints for a name before anything is registered', async () => {
     const xds = open();
     xds.send('Listener', { resourceNames: ['shop/early', 'no such name'] });
@@ -74,7 +74,7 @@ describe('complete discovery', () => {
     expect(one.version).toBe(`${(await client.status()).clusterId}/${revision}`);
   });
 
-  it('ignores a request with a stale nonce, and answers the names of the next one', async () => {
+  it('ignores a request with a stale nonce, and serves the names in the next one', async () => {
     const xds = open();
     xds.send(endpoints, { resourceNames: ['stale-a'] });
     const { nonce } = await xds.next();
@@ -84,7 +84,7 @@ describe('complete discovery', () => {
     expect((await xds.next()).names).toEqual(['stale-c']);
   });
 
-  it('sends a resource again to a client that subscribes again, and nothing in between', async () => {
+  it('resends a resource on resubscription, and sends nothing in between', async () => {
     const xds = open();
     xds.send(endpoints, { resourceNames: ['again'] });
     const { nonce: responseNonce } = await xds.next();
@@ -96,7 +96,7 @@ describe('complete discovery', () => {
     expect(portsOf(await xds.next())).toEqual([1]);
   });
 
-  it('does not repeat what was rejected, and counts only what was accepted for a drain', async () => {
+  it('does not resend after a NACK, and counts only ACKs for a drain', async () => {
     const xds = open();
     const revision = await register('rejected', 1);
     const behind = async () => (await client.listWatchers('rejected', { behindRevision: revision })).watchers;
@@ -112,7 +112,7 @@ describe('complete discovery', () => {
     await expect.poll(behind).toEqual([]);
   });
 
-  it('gives a client that has not answered yet only the last state', async () => {
+  it('sends only the latest state to a client that is slow to ACK', async () => {
     const xds = open();
     xds.send(endpoints, { resourceNames: ['slow'] });
     const { nonce } = await xds.next();
@@ -158,7 +158,7 @@ describe('complete discovery', () => {
 });
 
 describe('incremental discovery', () => {
-  it('sends only what has changed, and says at once which names stand for nothing', async () => {
+  it('sends only changes, and immediately reports unknown names as removed', async () => {
     const xds = open(true);
     xds.send(endpoints, { resourceNamesSubscribe: ['delta-a', 'delta-b', 'no name'] });
     const first = await xds.next();
@@ -176,7 +176,7 @@ describe('incremental discovery', () => {
     await expectSilence(xds);
   });
 
-  it('waits for the newest version that a client brings', async () => {
+  it('waits until it has the newest version that a client reports', async () => {
     const revision = await register('delta-c', 1);
     const version = `${(await client.status()).clusterId}/${revision + 1}`;
     const xds = open(true);
@@ -187,7 +187,7 @@ describe('incremental discovery', () => {
   });
 });
 
-describe('a wrong request', () => {
+describe('an invalid request', () => {
   const tooMany = Array.from({ length: xdsBounds.namesMax + 1 }, (_, i) => `s${i}`);
   it.each([
     [{ node: envoy({ service: listOf('web') }) }, 'node.metadata.rollcall: has "service"; write services'],
@@ -203,7 +203,7 @@ describe('a wrong request', () => {
     expect(await xds.ended).toMatchObject({ code: status.INVALID_ARGUMENT, details: expect.stringContaining(why) });
   });
 
-  it('is none with as many names as are allowed', async () => {
+  it('is not reported at exactly the limit of names', async () => {
     const xds = open();
     xds.send('Cluster', { resourceNames: tooMany.slice(1) });
     expect((await xds.next()).names).toHaveLength(xdsBounds.namesMax);

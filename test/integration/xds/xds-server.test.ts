@@ -1,4 +1,4 @@
-// What depends on time and rights, on a clock of the test.
+// Behaviour that depends on time and permissions, on a manual clock.
 import { EventEmitter } from 'node:events';
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
@@ -80,7 +80,7 @@ function setUp(quotas?: SmallQuotas) {
   return { applied, clock, disconnected, driver, open, replica };
 }
 
-it('a member that stays behind says nothing, and then sends the client to another one', () => {
+it('a lagging member sends nothing, and then makes the client fail over', () => {
   const { clock, disconnected, open, replica } = setUp();
   const call = open(['web'], `${replica.clusterId}/7`);
   clock.advance(xdsBounds.silentMsMax - 1);
@@ -90,7 +90,7 @@ it('a member that stays behind says nothing, and then sends the client to anothe
   expect(disconnected).toEqual(['127.0.0.1:9']);
 });
 
-it('a member without a leader gives a new client what it has, but does not keep it', () => {
+it('a member without a leader serves a new client its state, then ends the stream', () => {
   const { clock, open, replica } = setUp();
   replica.stateAgeMs = xdsBounds.silentMsMax + 1;
   const call = open(['web']);
@@ -100,7 +100,7 @@ it('a member without a leader gives a new client what it has, but does not keep 
 });
 
 it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
-  'a new cluster answers a client with %s after a minute',
+  'a new cluster waits a minute before it serves a client with version %s',
   (version) => {
     const { clock, open } = setUp();
     expect(open(['web']).answers).toHaveLength(1);
@@ -121,7 +121,7 @@ it('a member whose state may be wrong ends its streams', () => {
   expect(call.details).toContain('it differs');
 });
 
-it('a client hears only of the services that it may read, and of others once it may', () => {
+it('a client receives only services that it may read, and others once permitted', () => {
   const { applied, driver, open } = setUp();
   const change = (command: AccessCommand): void => {
     driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
@@ -151,7 +151,7 @@ it('a client hears only of the services that it may read, and of others once it 
   expect(call.answers).toHaveLength(2);
 });
 
-it('a member refuses streams beyond its limit, and takes new ones when others have ended', () => {
+it('a member rejects streams beyond its limit, and accepts new ones when others end', () => {
   const { open } = setUp();
   const [first] = Array.from({ length: xdsBounds.streamsMax }, () => open([]));
   expect(open([]).details).toContain('10000 xDS streams, the maximum');
@@ -161,7 +161,7 @@ it('a member refuses streams beyond its limit, and takes new ones when others ha
   expect(open([]).details).toBeUndefined();
 });
 
-it('damaged requests raise only errors for the client', () => {
+it('corrupt requests cause only client errors', () => {
   const rollcall = { structValue: { fields: { services: { listValue: { values: [{ stringValue: 'web' }] } } } } };
   const node = { id: 'n', locality: { zone: 'a' }, metadata: { fields: { rollcall } } };
   const whole = requestBytes('Cluster', {
@@ -186,7 +186,7 @@ it('damaged requests raise only errors for the client', () => {
 it.each([
   ['streams', [[], []]],
   ['resources', [['a', 'b']]],
-])('at the limit of %s, a small user replaces a stream of the largest', (what, streams) => {
+])('at the limit of %s, a light user evicts a stream of the heaviest', (what, streams) => {
   const { open } = setUp(new SmallQuotas(2));
   const [oldest] = streams.map((names) => open(names));
   expect(open(['web'], '', '10.0.0.2:9').answers).toHaveLength(1);

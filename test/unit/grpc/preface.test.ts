@@ -12,7 +12,7 @@ describe('judgePreface', () => {
     expect(judgePreface(Buffer.concat([clientHello, Buffer.alloc(500)]))).toBe('http2');
   });
 
-  it('refuses a preface with any byte changed', () => {
+  it('rejects a preface with any byte changed', () => {
     for (let at = 0; at < 24; at++) {
       const changed = Buffer.from(clientHello);
       changed[at] = 0x7e;
@@ -31,7 +31,7 @@ describe('judgePreface', () => {
     ['PRJ * HTTP/2.0', 'garbage'],
     ['\u0016\u0003\u0001', 'tls'],
     ['\u0000', 'garbage'],
-  ])('judges %j', (text, verdict) => {
+  ])('classifies %j', (text, verdict) => {
     expect(judgePreface(Buffer.from(text, 'latin1'))).toBe(verdict);
   });
 });

@@ -14,8 +14,8 @@ function shown(answer: SessionAnswer): object {
   return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionAnswer(answer))));
 }
 
-describe('an answer of a session', () => {
-  it('says what was opened', () => {
+describe('a session response', () => {
+  it('describes the opened session', () => {
     const opened = { kind: 'opened', header, sessionId: 2 ** 41, ttlMs: 5_000, lastSequence: 3, instances: 4 } as const;
     expect(shown({ ...opened, moreLost: true })).toEqual({
       opened: {
@@ -32,7 +32,7 @@ describe('an answer of a session', () => {
     });
   });
 
-  it('has one result an operation, whatever it is', () => {
+  it('has one result per operation, for every status', () => {
     const statuses = ['registered', 'replaced', 'updated', 'unchanged', 'deregistered', 'absent'] as const;
     const results: SessionResult[] = statuses.map((status, i) => ({ status, incarnation: i, reason: '', message: '' }));
     results.push({ status: 'refused', incarnation: 7, reason: 'SUPERSEDED', message: 'why' });
@@ -61,7 +61,7 @@ describe('an answer of a session', () => {
     });
   });
 
-  it('gives a ping back, also the first of all', () => {
+  it('echoes the ping id, including 0', () => {
     expect(shown({ kind: 'pong', pingId: 8, renewed: true })).toEqual({ pong: { pingId: 8, renewed: true } });
     expect(shown({ kind: 'pong', pingId: 0, renewed: false })).toEqual({ pong: {} });
   });
@@ -70,7 +70,7 @@ describe('an answer of a session', () => {
     expect(shown({ kind: 'going' })).toEqual({ going: {} });
   });
 
-  it('names what was lost, why, and to whom', () => {
+  it('identifies a lost instance, the cause and the superseding incarnation', () => {
     expect(shown({ kind: 'lost', lost: { name, cause: 'superseded', incarnation: 12 } })).toEqual({
       lost: { key: name, cause: v1.SessionLostCause.SESSION_LOST_CAUSE_SUPERSEDED, incarnation: 12 },
     });

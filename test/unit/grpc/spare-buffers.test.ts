@@ -21,7 +21,7 @@ describe('a written buffer', () => {
     [8_193, 4_096, false],
     [131_072, 131_072, true],
     [131_073, 131_072, false],
-  ])('of %i bytes serves a write of %i: %s', (bytes, wanted, isUsed) => {
+  ])('of %i bytes is reused for a write of %i: %s', (bytes, wanted, isUsed) => {
     expect(written(bytes) === takeBuffer(wanted)).toBe(isUsed);
   });
 

@@ -8,7 +8,7 @@ import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { ConfigEvents } from '../../../src/frontends/http/config-events.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
-it('a stream of keys has one batch made, and the next one when that is taken', async () => {
+it('a config stream builds the next batch only after the previous one is consumed', async () => {
   let made = 0;
   let isEnded = false;
   const clusterId = 'c'.repeat(32);

@@ -21,18 +21,18 @@ function watched(reason: Reason, accept: string): Promise<Page> {
 it.each([
   ['NOT_SERVING', 503, 1_000],
   ['OVERLOADED', 429, 5_000],
-] as const)('an EventSource that is refused for %s comes back', async (reason, status, retryMs) => {
+] as const)('an EventSource rejected with %s is told to reconnect', async (reason, status, retryMs) => {
   const page = await watched(reason, 'text/event-stream');
   expect(page).toMatchObject({ status: 200, headers: { 'X-Accel-Buffering': 'no' } });
   expect(page.body).toMatch(new RegExp(`^retry: ${retryMs}\nevent: end\ndata: .*"status":${status}.*\n\n$`));
   expect((await watched(reason, '*/*')).status).toBe(status);
 });
 
-it('an EventSource without the right to a stream gives up', async () => {
+it('an EventSource without permission gets a final 403', async () => {
   expect((await watched('PERMISSION_DENIED', 'text/event-stream')).status).toBe(403);
 });
 
-it('a stream ends with an event if a smaller user needs its place, or if its source fails', async () => {
+it('a stream closes with an end event if it is evicted or its source fails', async () => {
   const onError = vi.fn<(...values: unknown[]) => void>();
   const streams = new EventStreams({
     access: { endOf: () => undefined },

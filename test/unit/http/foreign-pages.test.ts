@@ -11,7 +11,7 @@ const verify = async (token: string) => {
 };
 const released = { byAnyName: 'programs' } as const;
 const open = { byAnyName: 'anybody' } as const;
-/** What a new route has. */
+/** The default for new routes. */
 const strict = {};
 const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
 const pages = new ForeignPages({ credentials, isOwnName: (name) => name === 'own.example' });
@@ -29,7 +29,7 @@ const page = { 'accept-language': 'en-US,en;q=0.9', 'user-agent': 'Mozilla/5.0' 
 const undici = { 'accept-language': '*', 'sec-fetch-mode': 'cors' };
 
 describe('a page', () => {
-  it('that gives its own name the address of a member reads nothing without a token', async () => {
+  it('that uses DNS rebinding can read nothing without a token', async () => {
     expect(await answerTo({ ...page, host: 'evil.test:7403' })).toBe('PERMISSION_DENIED');
     expect(await answerTo({ ...page, host: 'evil.test:7403', origin: 'http://evil.test:7403' })).toBe(
       'PERMISSION_DENIED',
@@ -43,7 +43,7 @@ describe('a page', () => {
     }
   });
 
-  it('of another site is refused, also one at another port of this machine', async () => {
+  it('from another origin is rejected, even from another local port', async () => {
     for (const origin of ['http://evil.test', 'http://127.0.0.1:3000', 'null']) {
       for (const route of [open, released, strict]) {
         expect(await answerTo({ host: '127.0.0.1:7403', origin }, route)).toBe('PERMISSION_DENIED');
@@ -52,18 +52,18 @@ describe('a page', () => {
     expect(await answerTo({ host: '127.0.0.1:7403', 'sec-fetch-site': 'cross-site' })).toBe('PERMISSION_DENIED');
   });
 
-  it('passes with a token that counts, not with any text', async () => {
+  it('is allowed with a valid token, but not an arbitrary string', async () => {
     const host = 'evil.test:7403';
     expect(await answerTo({ ...page, host, authorization: 'Bearer good' })).toBe('passes');
     expect(await answerTo({ ...page, host, authorization: 'Bearer bad' })).toBe('PERMISSION_DENIED');
   });
 
-  it('may load under any name what is for anybody', async () => {
+  it('may load public routes under any host name', async () => {
     expect(await answerTo({ ...page, host: 'a.example', 'sec-fetch-site': 'cross-site' }, open)).toBe('passes');
   });
 });
 
-it('programs call the member by any name, except where no program did before', async () => {
+it('programs may use any host name, but only on previously released routes', async () => {
   for (const headers of [{}, undici]) {
     expect(await answerTo({ ...headers, host: 'a.example:7403' })).toBe('passes');
     await expect(refuse({ ...headers, host: 'a.example:7403' }, strict)).rejects.toThrow(

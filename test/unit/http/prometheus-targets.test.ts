@@ -6,7 +6,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { prometheusTargetsRoute } from '../../../src/frontends/http/prometheus-targets.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
-it('a list of more than 100,000 targets is refused, so that Prometheus keeps all that it knows', async () => {
+it('more than 100,000 targets cause an error, so that Prometheus keeps its current list', async () => {
   const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
   const instances = Array.from({ length: 10_000 }, () => ({ spec: { service: 'web', id: 'a', endpoints } }));
   const answerOf = async (pages: number, bytesMax = Infinity): Promise<unknown> => {

@@ -31,18 +31,18 @@ describe('cluster-configs/compose.yaml', () => {
     expect(data).toEqual([`data-${id}`, config.dataDirectory]);
   });
 
-  it('lets the thread that holds elections run before others by a limit, which holds for a user without rights', () => {
+  it("allows raising the consensus thread's priority with a ulimit, which works without root", () => {
     for (const { ulimits, cap_add } of Object.values(compose.services)) {
       expect([ulimits?.['nice'], cap_add]).toEqual([`\${ROLLCALL_NICE_LIMIT:-${niceLimit}}`, undefined]);
     }
   });
 
   it('gives a member more processor time than other containers get', () => {
-    // 1,024 is what a container has that names none.
+    // The default for a container is 1,024.
     for (const { cpu_shares: shares } of Object.values(compose.services)) expect(shares).toBe(10_240);
   });
 
-  it('publishes ports to this machine alone, where the command line looks for members', () => {
+  it('publishes ports only on loopback, at the default addresses of the CLI', () => {
     const ports = Object.values(compose.services).flatMap((service) => service.ports);
     expect(ports.every((port) => port.startsWith('127.0.0.1:'))).toBe(true);
     expect(ports.filter((port) => port.endsWith(':7400'))).toEqual(

@@ -5,7 +5,7 @@ import { emptyBase, entriesAfter, membership } from '../../kit/doubles/log-entri
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
 
-it('names the entry that a stopped member cannot apply, and takes the state without it', async () => {
+it('reports an entry that a stopped member cannot apply, and loads the state if it is skipped', async () => {
   const entries = entriesAfter(emptyBase, 2, 1, 20);
   const storage = {
     identity: { current: { clusterId: 'c', directoryId: 'd' } },

@@ -4,7 +4,7 @@ import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
 import { readText, root } from '../../kit/project/project.ts';
 
 describe('cluster-configs/joining/d.yaml', () => {
-  it('joins the three members, and says nothing else that differs from the defaults', async () => {
+  it('joins the three members, and otherwise uses the defaults', async () => {
     const config = await loadConfig('cluster-configs/joining/d.yaml', root);
     const a = await loadConfig('cluster-configs/three-members/a.yaml', root);
     expect([a.join, a.learner]).toEqual([[], false]);
@@ -35,7 +35,7 @@ describe('`rejoin`', () => {
     ['single', ['rejoin']],
     ['three-members/a', []],
     ['joining/d', []],
-  ])('is warned of where nobody could take the member in again: %s.yaml', (name, fields) => {
+  ])('causes a warning if there is no member to rejoin through: %s.yaml', (name, fields) => {
     const text = readText(`cluster-configs/${name}.yaml`).replace('rejoin: false\n', '');
     const { rejoin, warnings } = memberConfigOf(`${text}\nrejoin: true\n`, 'm.yaml', root);
     expect([rejoin, warnings.map(({ field }) => field)]).toEqual([true, fields]);

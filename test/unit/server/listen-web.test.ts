@@ -24,7 +24,7 @@ describe('`listen.web`', () => {
     ['no port', '"127.0.0.1"', 'is "127.0.0.1"; write host:port with a port of 0 to 65535'],
     ['the port of another', '"127.0.0.1:7402"', 'is 127.0.0.1:7402, which listen.http already uses; write another'],
     ['an open address without TLS', '"0.0.0.0:7403"', 'is 0.0.0.0:7403, which other machines can reach'],
-  ])('refuses %s', (_name, web, problem) => {
+  ])('rejects %s', (_name, web, problem) => {
     expect(() => listening(`, web: ${web}`)).toThrow(`m.yaml:4: listen.web: ${problem}`);
   });
 });

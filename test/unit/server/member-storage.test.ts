@@ -14,7 +14,7 @@ function membership(directoryIdOfB: string): MembershipRecord {
 }
 
 describe('openMemberStorage', () => {
-  it('names the members that form now, also where an earlier attempt with others left a log', async () => {
+  it('records the current bootstrap members, even if an earlier attempt left a log', async () => {
     const clock = new ManualClock();
     const disk = new MemoryDisk();
     const engine = new MemoryStateEngine({ disk, clock, crashable: true });
@@ -32,14 +32,14 @@ describe('openMemberStorage', () => {
     }
   });
 
-  it('uses a log that was read ahead for one opening, and reads again for the next', async () => {
+  it('uses the read-ahead log once, and rereads on the next open', async () => {
     const clock = new ManualClock();
     const disk = new MemoryDisk();
     const engine = new MemoryStateEngine({ disk, clock, crashable: true });
     const storage = await openMemberStorage({ clock, disk, engine, segmentBytes: 64 * 1024 });
     const state = { index: 0, prefixHash: '', isLost: false, installed: undefined };
     const opening = { state, mayRepair: () => false, onFailure: () => undefined };
-    // There is no log yet: that is left to the opening.
+    // There is no log yet, which `openLog` deals with.
     await storage.readAhead();
     await storage.create(membership('b'));
     await storage.readAhead();

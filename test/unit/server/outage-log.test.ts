@@ -26,7 +26,7 @@ const peers = [
   { ...link, memberId: 'c', connected: true },
 ];
 
-it('says once why a member has not served for long, and once that it does again', () => {
+it('logs a long outage once with its reason, and the recovery once', () => {
   const away = { leader: '', peers };
   const lines = logged([0, {}], [100, away], [2_099, away], [2_100, away], [9_000, away], [9_100, {}], [9_200, {}]);
   expect(lines).toEqual([

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ownListeners } from '../../../src/server/own-listeners.ts';
 
-it('a member that listens on all addresses names each of them, and where it says that it can be reached', () => {
+it('lists every local address for a wildcard listener, plus the advertised addresses', () => {
   const listening = [
     { host: '0.0.0.0', port: 7_400 },
     { host: '10.0.0.7', port: 7_401 },

@@ -17,7 +17,7 @@ listen: { client: "127.0.0.1:7400", peer: "127.0.0.1:7401", http: "127.0.0.1:740
     '/srv',
   );
 
-it('a member knows the names of its configuration and of its present certificate', async () => {
+it('recognizes the host names in the configuration and the current certificate', async () => {
   const nowMs = Date.now();
   const authority = await newAuthority('members', nowMs);
   const certificateFor = async (...hosts: readonly string[]) =>
@@ -38,6 +38,6 @@ it('a member knows the names of its configuration and of its present certificate
 it.each([
   ['"registry.example:7403"', 'is "registry.example:7403"; write a host name without a port'],
   ['7', 'is 7; write a host name without a port'],
-])('refuses %s as a name', (name, problem) => {
+])('rejects %s as a host name', (name, problem) => {
   expect(() => configOf(`webNames: [${name}]`)).toThrow(`m.yaml:5: listen.webNames[0]: ${problem}`);
 });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { logLineOf } from '../../../src/server/replica-log.ts';
 import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
 
-it('warns of a peer that cannot be reached, and not of one that starts or stops', () => {
+it('warns about an unreachable peer, but not one that is starting or stopping', () => {
   const levelOf = (reason: string): string => logLineOf({ kind: 'unreachable', peer: 'b', reason }, 100).level;
   const refusals = (['not-ready', 'stopping', 'removed', 'wrong-cluster'] as const).map(
     (reason) => new PeerRefusal(reason, 'why').message,

@@ -7,13 +7,13 @@ const read = (entries: string): unknown => {
   return memberConfigOf(text, 'm.yaml', '/srv').storage.skipEntries;
 };
 
-it('a configuration names entries to skip as the log of a member does', () => {
+it('parses skipEntries in the format of the log message', () => {
   expect(read('[692:0a5574ca09b751c2, 7:1234567890123456]')).toEqual([
     { index: 692, hash: '0a5574ca09b751c2' },
     { index: 7, hash: '1234567890123456' },
   ]);
 });
 
-it.each(['[692]', '[692:0a55]', '[0:0a5574ca09b751c2]', '692:0a5574ca09b751c2'])('%s names no entries', (entries) => {
+it.each(['[692]', '[692:0a55]', '[0:0a5574ca09b751c2]', '692:0a5574ca09b751c2'])('rejects %s', (entries) => {
   expect(() => read(entries)).toThrow(/skipEntries.*such as \[?1234:0123456789abcdef/);
 });

@@ -23,7 +23,7 @@ function logInto(destination: Lines, options: Partial<LogOptions> = {}): ReturnT
 }
 
 describe('openLog', () => {
-  it('writes one JSON object a line with time, level, member and message', () => {
+  it('writes one JSON object per line with time, level, member and message', () => {
     const destination = new Lines();
     const log = logInto(destination);
     log.logger.info({ term: 3 }, 'leads');
@@ -36,7 +36,7 @@ describe('openLog', () => {
     expect(log.droppedLines()).toBe(7);
   });
 
-  it('hides what clients have registered, and their credentials', () => {
+  it('redacts client data and credentials', () => {
     const destination = new Lines();
     const { logger } = logInto(destination, { level: 'debug' });
     const canary = 'canary-4711';
@@ -46,21 +46,21 @@ describe('openLog', () => {
     expect(destination.lines.join('')).not.toContain(canary);
   });
 
-  it('writes lines for people on demand', () => {
+  it('supports the pretty format', () => {
     const destination = new Lines();
     logInto(destination, { format: 'pretty' }).logger.warn({ peer: 'b' }, 'cannot reach a peer');
     expect(destination.lines).toHaveLength(1);
     expect(destination.lines[0]).toMatch(/^\[\d\d:\d\d:\d\d\.\d{3}\] WARN.*a: cannot reach a peer.*"peer":"b"/);
   });
 
-  it('shows people who has called behind the message', () => {
+  it('prints the caller after the message in the pretty format', () => {
     const destination = new Lines();
     logInto(destination, { format: 'pretty' }).logger.info({ caller: 'shop' }, 'call');
     expect(destination.lines[0]).toMatch(/a: call.*"from":"shop"/);
     expect(destination.lines[0]).not.toContain('<shop>');
   });
 
-  it.each(['json', 'pretty'] as const)('lets no text of others steer the terminal, as %s', (format) => {
+  it.each(['json', 'pretty'] as const)('escapes terminal control characters in the %s format', (format) => {
     const destination = new Lines();
     const { logger } = logInto(destination, { format });
     const text = 'a\u001b[31m\u007f\u009b31m\u202eb';
@@ -80,7 +80,7 @@ describe('openLog', () => {
 });
 
 describe('RateGate', () => {
-  it('lets one of a kind through in its time, and says how many it held back', () => {
+  it('allows one line per kind and interval, and counts suppressed lines', () => {
     const clock = new ManualClock();
     const gate = new RateGate(clock, 100);
     expect(gate.pass('a')).toBe(0);

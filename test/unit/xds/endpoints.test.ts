@@ -37,7 +37,7 @@ function sent(zone: string, ...given: readonly Partial<Candidate>[]): readonly s
 const v2 = (percent: number) => ({ version: 'v2', route: { percent, named: true } });
 const rest = (percent: number) => ({ version: 'v1', route: { percent, named: false } });
 
-it('weights become those of localities', () => {
+it('instance weights become locality weights', () => {
   expect(sent('', {}, {}, { weight: 600 })).toEqual(['0: 1,2 = 25', '0: 3 = 75']);
   expect(sent('', {}, { weight: 0 })).toEqual(['0: 1 = 100', '1: 2 = 50']);
 });
@@ -49,7 +49,7 @@ it('calls stay in their zone, until too much of it is missing', () => {
   expect(sent('c', a, b)).toEqual(['0: 1 = 50', '0: 2 = 50']);
 });
 
-it('a version gets its part from every zone, and one with 0 comes last', () => {
+it('a version gets its share from every zone, and a share of 0 has the lowest priority', () => {
   const zones = [
     { ...rest(90), zone: 'a' },
     { ...rest(90), zone: 'b' },
@@ -59,7 +59,7 @@ it('a version gets its part from every zone, and one with 0 comes last', () => {
   expect(sent('', rest(100), v2(0))).toEqual(['0: 1 = 100', '1: 2 = 50']);
 });
 
-it('what a client would reject is left out, and the rest stays', () => {
+it('omits only the instances that a client would reject', () => {
   expect(sent('', { address: 'web.example.com' }, {})).toEqual(['0: 2 = 100', 'without i1']);
   const twice = [{ address: 'fd00::1' }, { address: 'FD00:0::1', port: 1 }];
   expect(sent('', ...twice)).toEqual(['0: 1 = 100', 'without i1']);
@@ -76,10 +76,10 @@ it.each([
   ['v1.web.shop.svc.cluster.local', { namespace: 'shop', service: 'v1.web', tag: '' }],
   ['_admin._tcp.web.shop.svc', { namespace: 'shop', service: 'web', endpoint: 'admin' }],
   ['default/web.service.consul', { service: 'web.service.consul' }],
-])('the form of %s alone says what it means', (name, meant) => {
+])('parses the resource name %s', (name, meant) => {
   expect(clusterOfName(name)).toMatchObject(meant);
 });
 
-it.each(['', 'a/b/c', 'web@tcp', 'wéb', 's'.repeat(129)])('%j is no name', (name) => {
+it.each(['', 'a/b/c', 'web@tcp', 'wéb', 's'.repeat(129)])('rejects the name %j', (name) => {
   expect(clusterOfName(name)).toBeUndefined();
 });

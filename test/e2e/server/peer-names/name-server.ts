@@ -3,10 +3,10 @@ import { once } from 'node:events';
 
 const headerBytes = 12;
 const typeA = 1;
-/** An answer to a query that wanted recursion, and has it. */
+/** A response with "recursion desired" and "recursion available". */
 const answerFlags = 0x8180;
 const noSuchName = 3;
-/** The name of the question, which begins behind the header. */
+/** A compression pointer to the name in the question. */
 const nameOfQuestion = 0xc00c;
 
 /** A resolver for tests: IPv4 addresses of a few names, which may change, be missing, or come late (RFC 1035, 4.1). */
@@ -19,7 +19,7 @@ export class NameServer {
 
   async listen(host: string): Promise<void> {
     this.#socket.on('message', (query, { address, port }) => {
-      // Members may ask until they end, which is after this has closed: a closed socket throws at what is sent late.
+      // Members may still query after this server has closed, and sending on a closed socket throws.
       const answer = setTimeout(() => {
         this.#late.delete(answer);
         this.#socket.send(this.#answer(query), port, address);
@@ -45,7 +45,7 @@ export class NameServer {
     const address = this.addresses.get(name);
     const isAddress = query.readUInt16BE(end - 4) === typeA;
     if (isAddress) this.#asked.push(name);
-    // Names have no other records: then the answer is empty, and the name is there.
+    // Other record types get an empty NOERROR response.
     const found = address !== undefined && isAddress ? [recordOf(address)] : [];
     const header = Buffer.alloc(headerBytes);
     query.copy(header, 0, 0, 2);
@@ -67,7 +67,7 @@ function questionOf(query: Buffer): { readonly name: string; readonly end: numbe
   return { name: labels.join('.').toLowerCase(), end: at + 5 };
 }
 
-/** It may be kept for no time at all. */
+/** An A record with a TTL of 0. */
 function recordOf(address: string): Buffer {
   const record = Buffer.alloc(16);
   record.writeUInt16BE(nameOfQuestion, 0);

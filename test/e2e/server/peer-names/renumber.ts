@@ -59,7 +59,7 @@ async function tell(what: string, step: (leader: string, follower: string) => Pr
   process.stdout.write(`${what}: whole ${wholeMs} ms later, no write for ${load.gap.gapMs} ms\n`);
 }
 
-/** It comes back at another address; its name says so from now on. */
+/** Restarts a member at another address, and updates its DNS record. */
 async function renumber(id: string, address: string): Promise<void> {
   await cluster.kill(id, 'SIGKILL');
   names.addresses.set(nameOf(id), address);
@@ -67,7 +67,7 @@ async function renumber(id: string, address: string): Promise<void> {
   cluster.start(id);
 }
 
-/** While the name of a member leads nowhere, the others go on as they were. */
+/** Checks that the others keep working while a member's name does not lead to it. */
 async function goOnWithout(id: string, renumbered: () => Promise<void>): Promise<void> {
   const before = await cluster.whole(wholeWithinMs);
   await renumbered();
