@@ -109,7 +109,7 @@ function invertBytes(file: string): void {
   writeFileSync(file, bytes);
 }
 
-it('a sole voter with a compacted log rebuilds a corrupt store from the startup cache, or deletes nothing', async () => {
+it('a sole voter with a compacted log rebuilds a corrupt store from its cache, or deletes nothing', async () => {
   await startFilled(1, 'storage:\n  logKeepBytes: 1048576');
   const path = await stop('a');
   const data = cluster.dataDirectoryOf('a');
