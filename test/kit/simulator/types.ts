@@ -6,7 +6,7 @@ import type { ConsulCall } from './consul/types.ts';
 /** Which instance: namespace, service and id, separated by `/`. */
 export type KeyText = string;
 
-/** What a client asked for. `value` is drawn once for each spec that is ever sent: what nobody wrote can be told. */
+/** A client's request. Each spec has a unique `value`, which reveals values that nobody wrote. */
 export type Action =
   | {
       readonly kind: 'register';
@@ -14,10 +14,10 @@ export type Action =
       readonly value: number;
       /** `new`: a lease of its own. */
       readonly lifetime: 'persistent' | 'new' | 'lease' | 'session';
-      /** `lease` and `session`: which. */
+      /** The lease, for the lifetimes `lease` and `session`. */
       readonly leaseId: number;
       readonly ttlMs: number;
-      /** A session's: comes back by itself, over nothing or over its own last incarnation. */
+      /** Whether a session restores the instance automatically if it is absent or still its last incarnation. */
       readonly restore: boolean;
       readonly ifAbsent: boolean;
       /** 0: any. */
@@ -30,7 +30,7 @@ export type Action =
       readonly kind: 'batch';
       readonly keys: readonly KeyText[];
       readonly values: readonly number[];
-      /** Of these keys: over nothing alone. */
+      /** Keys that must not exist yet. */
       readonly absent?: readonly KeyText[];
     }
   | { readonly kind: 'grant'; readonly ttlMs: number }
@@ -45,17 +45,17 @@ export type Action =
       readonly consistency: 'linearizable' | 'stale';
       /** 0: none. */
       readonly minRevision: number;
-      /** A filter leaves out instances: then only what is in the answer says something. */
+      /** With a filter, the absence of an instance proves nothing. */
       readonly filtered: boolean;
     }
-  /** `id` '' : the whole service. `ttlMs` 0: until it is taken back. */
+  /** `id` '' : the whole service. `ttlMs` 0: until it is cancelled. */
   | { readonly kind: 'drain'; readonly service: string; readonly id: string; readonly ttlMs: number }
   | { readonly kind: 'undrain'; readonly service: string; readonly id: string }
   | { readonly kind: 'resolve'; readonly service: string; readonly consistency: 'linearizable' | 'stale' }
   | { readonly kind: 'get-setting'; readonly name: string }
   | ({
       readonly kind: 'change-settings';
-      /** Given as the reason: by it the log tells which call a command came from. */
+      /** Sent as the reason, to match a logged command to its call. */
       readonly mark: string;
     } & SettingsChange)
   /** Waits for a lock, holds it for a while and gives it up. `mark` as above. */
@@ -74,11 +74,11 @@ export interface SettingOperation {
   readonly name: string;
   /** Put; otherwise 0. */
   readonly value: number;
-  /** Restore: whose value comes back; 0: that of the one before the present one. Otherwise 0. */
+  /** The version to restore, or 0 for the previous one. 0 for other kinds. */
   readonly version: number;
 }
 
-/** An instance as an answer or a watch shows it. */
+/** An instance as a response or a watch shows it. */
 export interface SeenInstance {
   readonly key: KeyText;
   readonly value: number;
@@ -91,7 +91,7 @@ export interface SeenInstance {
 export type Outcome =
   | {
       readonly kind: 'ok';
-      /** Of the answer's header. */
+      /** The revision in the response header. */
       readonly revision: number;
       readonly member: MemberId;
       /** Register: the new incarnation. Update: that which it changed. */
@@ -105,22 +105,22 @@ export type Outcome =
       /** Discover. */
       readonly instances?: readonly SeenInstance[];
       readonly ageMs?: number;
-      /** Several pages that are no consistent cut. */
+      /** The pages do not form a consistent snapshot. */
       readonly inexact?: boolean;
       /** Resolve: which instances to call. */
       readonly ids?: readonly string[];
       readonly degraded?: boolean;
-      /** Of a setting that was read; 0: it is not there. */
+      /** The version of the setting that was read. 0: not found. */
       readonly version?: number;
       readonly value?: number;
-      /** Of the settings that were changed, as far as the answer has them. */
+      /** The versions of the changed settings, if the response has them. */
       readonly versions?: readonly number[];
       /** Whether the comparisons held. */
       readonly succeeded?: boolean;
       /** Lock: the token. */
       readonly fence?: number;
     }
-  /** Refused by what is registered (SUPERSEDED, ALREADY_REGISTERED, ...): read like any answer. */
+  /** Rejected because of the registry's state (SUPERSEDED, ALREADY_REGISTERED, ...). Counts as a read. */
   | { readonly kind: 'refused'; readonly reason: string }
   /** It certainly had no effect, and has none later. */
   | { readonly kind: 'failed'; readonly reason: string }
@@ -130,7 +130,7 @@ export type Outcome =
 /** One call of a client. Times are of the world's clock, ms. */
 export interface Operation {
   readonly number: number;
-  /** One process of a client: what it sees never goes back. */
+  /** The client process. Its reads are monotonic. */
   readonly client: string;
   readonly action: Action;
   readonly startMs: number;
@@ -144,11 +144,11 @@ export interface Scope {
   /** '' : by prefix. */
   readonly service: string;
   readonly prefix: string;
-  /** '' : with any, or none. */
+  /** '': no tag filter. */
   readonly tag: string;
 }
 
-/** What one watch of a client was told, in the order of telling. */
+/** A batch that a client's watch received. */
 export interface WatchStep {
   /** Unique over the run. */
   readonly watch: number;
@@ -170,7 +170,7 @@ export interface WatchStep {
   )[];
 }
 
-/** A change of settings that a watch was told. */
+/** A change of settings that a watch received. */
 export interface SettingsStep {
   readonly watch: number;
   readonly client: string;
@@ -190,7 +190,7 @@ export interface HeldBySession {
   readonly instances: readonly { readonly key: KeyText; readonly incarnation: number }[];
 }
 
-/** Everything that checkers and the story are told, in the order in which it happened. */
+/** The events that observers receive, in chronological order. */
 export type SimEvent =
   | { readonly kind: 'started'; readonly member: MemberId; readonly life: number }
   | { readonly kind: 'replica'; readonly member: MemberId; readonly life: number; readonly event: ReplicaEvent }
@@ -204,10 +204,10 @@ export type SimEvent =
       readonly boot: number;
       readonly baseIndex: number;
       readonly entries: readonly Entry[];
-      /** It says that its log is damaged. */
+      /** The member reports a corrupt log. */
       readonly isDamaged: boolean;
     }
-  /** The end of a life. `crash`: with loss of what was not synced. `ended`: it stopped by itself, for a reason. */
+  /** A process has exited. `crash`: with loss of unsynced data. `ended`: it stopped itself, with a reason. */
   | {
       readonly kind: 'down';
       readonly member: MemberId;
@@ -266,31 +266,31 @@ export type SimEvent =
       readonly about: Scope;
     }
   | { readonly kind: 'watch-ended'; readonly watch: number; readonly reason: string }
-  /** A client has been answered: its lease, or that of its session, lives for its time from this sending on. */
+  /** A lease or session renewal was acknowledged. The TTL counts from when it was sent. */
   | { readonly kind: 'kept'; readonly client: string; readonly leaseId: number; readonly sinceMs: number }
-  /** All is quiet: what a session that goes on believes to hold. */
+  /** The instances that an open session believes it holds once the cluster has settled. */
   | { readonly kind: 'holds'; readonly client: string; readonly held: HeldBySession }
-  /** A process of a client is gone, without a word. */
+  /** A client process has crashed. */
   | { readonly kind: 'client-gone'; readonly client: string }
   | { readonly kind: 'fault'; readonly number: number; readonly name: string; readonly text: string }
   | { readonly kind: 'mended'; readonly number: number; readonly name: string; readonly text: string }
   | { readonly kind: 'phase'; readonly phase: 'form' | 'safety' | 'liveness' | 'end' }
   | { readonly kind: 'note'; readonly text: string }
-  /** For a reader of the story alone: what a fault did, once it is known. */
+  /** The effect of a fault, once known. Only for the printed story. */
   | { readonly kind: 'detail'; readonly text: string };
 
-/** What an observer may ask of the run. */
+/** An observer's interface to the run. */
 export interface RunView {
   /** The world's clock: true time. */
   readonly nowMs: number;
-  /** Of the fastest and the slowest clock of all members, against true time. */
+  /** The rates of the fastest and the slowest member clock, relative to true time. */
   readonly clockRateMax: number;
   readonly clockRateMin: number;
-  /** A promise is broken: the run ends. The first one counts. */
+  /** Reports a violation and ends the run. Only the first one counts. */
   breach(checker: string, text: string): void;
 }
 
-/** A checker, or the story: it sees, and touches nothing. */
+/** A checker or the story printer. It must not affect the run. */
 export interface Observer {
   readonly name: string;
   /** Why a checker reached no verdict, or ''. */
@@ -300,7 +300,7 @@ export interface Observer {
   atEnd?(): void;
 }
 
-/** Where clients tell what they do. */
+/** Records client activity. */
 export interface Recorder {
   readonly nowMs: number;
   invoked(client: string, action: Action): Operation;
@@ -309,7 +309,7 @@ export interface Recorder {
   settingsWatched(step: SettingsStep): void;
   watchOpened(watch: number, client: string, since: number, about: Scope): void;
   watchEnded(watch: number, reason: string): void;
-  /** @param sinceMs When the renewal was sent that was answered. */
+  /** @param sinceMs When the acknowledged renewal was sent. */
   kept(client: string, leaseId: number, sinceMs: number): void;
   holds(client: string, held: HeldBySession): void;
   clientGone(client: string): void;

@@ -7,8 +7,7 @@ import { shown } from './views.ts';
 
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 type Of<Kind extends Action['kind']> = Extract<Action, { kind: Kind }>;
-/** The checker of what is callable looks at drains. */
-/** Others have checkers of their own. */
+/** Actions that other checkers cover. */
 const others = [
   'discover',
   'renew',
@@ -21,13 +20,13 @@ const others = [
 ] as const satisfies readonly Action['kind'][];
 type Write = Exclude<Action, { kind: (typeof others)[number] }>;
 
-/** '' : as promised. `later`: the ledger does not reach so far yet. Otherwise what is broken. */
+/** '': correct. `later`: the ledger has not reached the revision yet. Otherwise the violation. */
 type Finding = string | typeof later;
 const later = Symbol('the ledger does not reach so far');
 
 /**
- * Every write that was acknowledged stands in the committed log, at the revision that was answered, with exactly its
- * effect; and revisions agree with real time: a write is behind everything that anybody knew when it was asked for.
+ * Checks that every acknowledged write is in the committed log, at the returned revision and with exactly its effect.
+ * Revisions must agree with real time: a write follows everything that any client had seen when it was sent.
  */
 export class Acknowledged implements Observer {
   readonly name = 'acknowledged';
@@ -121,7 +120,7 @@ export class Acknowledged implements Observer {
     return '';
   }
 
-  /** Through a session: what was there already is answered with its incarnation. */
+  /** If a session registers an instance that it already holds, the response has the existing incarnation. */
   #held({ key, value }: Of<'register'>, { revision, incarnation = revision }: Ok): Finding {
     if (incarnation > revision) return `answered with incarnation ${incarnation} at revision ${revision}`;
     const after = this.#ledger.changeAt(key, incarnation)?.after;
@@ -163,7 +162,7 @@ export class Acknowledged implements Observer {
     return '';
   }
 
-  /** A lease raises no revision, so the log may reach the revision before it has the lease. */
+  /** A grant does not raise the revision, so the log may reach the revision before it has the lease. */
   #granted(operation: Operation, { leaseId = 0 }: Ok, isSession: boolean): Finding {
     const lease = this.#ledger.leases.get(leaseId);
     if (lease === undefined) return later;
@@ -190,7 +189,7 @@ function isWrite(action: Action): action is Write {
   return !(others as readonly Action['kind'][]).includes(action.kind);
 }
 
-/** Whether the answer says that something was changed by this very call. */
+/** Whether the response says that this call changed something. */
 function changes(action: Write, { changed, existed, incarnation, revision }: Ok): boolean {
   switch (action.kind) {
     case 'register':

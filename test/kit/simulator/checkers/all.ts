@@ -31,19 +31,19 @@ import { defaultResetBounds, type ResetBounds, Watches } from './watches.ts';
 const noPauses: Pauses = { tickMs: 1, of: () => ({ ms: 0, count: 0 }) };
 
 export interface CheckerOptions {
-  /** Lower where the run has smaller histories or queues. Default: those of a member as it is configured. */
+  /** Lower for runs with smaller histories or queues. Default: the limits of a real member. */
   readonly resetBounds?: ResetBounds;
-  /** When members stood still. Default: never. */
+  /** When members were paused. Default: never. */
   readonly pauses?: Pauses;
-  /** Of keys of configuration. Default: there are none. */
+  /** The final versions of the configuration keys. Default: no keys. */
   readonly versionsAtEnd?: VersionsAtEnd;
-  /** Of the members. Default: the real ones. */
+  /** The members' state machine limits. Default: the production limits. */
   readonly bounds?: StateMachineBounds;
 }
 
 /**
- * Every checker of what users are promised. Each must be given every event, in the order of this list: the first ones
- * feed what the others read, the last one counts what they have looked at.
+ * Creates the checkers of all user-facing guarantees. Each must receive every event, in list order: the first ones
+ * record data that the others read, and the last one counts the events that they have checked.
  */
 export function allCheckers(view: RunView, options: CheckerOptions = {}): Observer[] {
   const { bounds = stateMachineBounds } = options;

@@ -8,22 +8,22 @@ import { type LedgerInstance, shown } from './views.ts';
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 type Asked = Extract<Action, { kind: 'drain' | 'undrain' | 'resolve' }>;
 
-/** From its first order until it was taken back, or has ended by itself. */
+/** The period in which a drain is active: from its first request until it is cancelled or expires. */
 interface Force {
   readonly from: number;
-  /** Infinity: it is in force. */
+  /** Infinity: still active. */
   to: number;
-  /** Not before, by a perfect clock. Infinity: it does not end by itself. */
+  /** The earliest expiry, by a perfect clock. Infinity: never. */
   endsAtMs: number;
 }
 
-/** What a run takes to end a drain whose time is over, once nothing disturbs it. */
+/** How late a drain may expire once there are no more faults. */
 const lateMsMax = 10_000;
 
 /**
- * Which instances can be called: each one that a drain covers says so as soon as it changes, and all of them once the
- * drain is acknowledged; a drain ends when it was taken back or its time is over, and not before; and Resolve answers
- * what follows from the state of its revision. What is said of an instance changes nothing else of it.
+ * Checks drains and Resolve. An instance that a drain covers is marked as drained at its next change, and at the latest
+ * when the drain is acknowledged. A drain ends only when it is cancelled or expires. Resolve matches the state at its
+ * revision. A status change leaves the rest of an instance unchanged.
  */
 export class Callable implements Observer {
   readonly name = 'callable';
@@ -69,7 +69,7 @@ export class Callable implements Observer {
     }
   }
 
-  /** What the log has brought: drains and instances in the order of their revisions. */
+  /** Processes new drain and instance changes in revision order. */
   #follow(): void {
     const { changes, drains } = this.#ledger;
     for (let change = changes[this.#changesTo]; change !== undefined; change = changes[++this.#changesTo]) {
@@ -138,7 +138,7 @@ export class Callable implements Observer {
     });
   }
 
-  /** Another operator may have changed the same drain meanwhile: then the answer says nothing. */
+  /** The response proves nothing if another operator has changed the same drain concurrently. */
   #checkOrder(
     operation: Operation,
     action: Exclude<Asked, { kind: 'resolve' }>,

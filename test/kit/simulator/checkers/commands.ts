@@ -26,7 +26,7 @@ const kinds = [
   'mark-drained',
   'change-instances',
 ] as const;
-/** Behind the revision of the rules that allowed it stands the command. */
+/** In this format, the command follows the revision of the access rules that allowed it. */
 const allowedFormat = 3;
 const chosenFormat = 2;
 const drainChanges = ['put', 'remove', 'expire'] as const;
@@ -36,43 +36,43 @@ export interface LoggedOperation {
   readonly kind: (typeof operationKinds)[number];
   readonly key: KeyText;
   readonly restore: boolean;
-  /** Own incarnation of a restore; that which is meant of the others; 0: none. */
+  /** A restore's own incarnation, or the target incarnation of other operations. 0: none. */
   readonly incarnation: number;
 }
 
-/** What an operator takes out, or gives back. */
+/** A drain that an operator starts or cancels. */
 export interface LoggedDrain {
   readonly kind: (typeof drainChanges)[number];
   /** `namespace/service` */
   readonly path: string;
   /** '' : all. These runs drain by id, or all. */
   readonly id: string;
-  /** Put. 0: it does not end by itself. */
+  /** Only for a put. 0: no expiry. */
   readonly ttlMs: number;
 }
 
-/** What a command of the log is about. Fields that its kind has not are '' and 0. */
+/** A decoded log command. Fields that do not apply to its kind are '' or 0. */
 export interface LoggedCommand {
   readonly kind: (typeof kinds)[number];
   readonly key: KeyText;
   readonly incarnation: number;
   /** Lease or session. */
   readonly leaseId: number;
-  /** Of a write of a session. */
+  /** Only for session writes. */
   readonly operations: readonly LoggedOperation[];
-  /** '': a repeat is applied again. */
+  /** '': a retry is applied again. */
   readonly requestId: string;
-  /** Why, in the words of the caller. */
+  /** The reason that the caller gave. */
   readonly reason: string;
-  /** Of a change of the table of this name. */
+  /** Set for a change to the table of this name. */
   readonly drain?: LoggedDrain;
   readonly settings?: SettingsChange;
   readonly lock?: LoggedLock;
 }
 
 /**
- * The commands of one entry, by a second reading of the layout in src/core/state-machine/codecs/command-codec.ts that shares no
- * code with it. Throws WireError or InvariantError where the bytes are something else.
+ * Decodes the commands of one entry, independently of src/core/state-machine/codecs/command-codec.ts. Throws WireError
+ * or InvariantError for malformed bytes.
  */
 export function readCommands(data: Uint8Array): LoggedCommand[] {
   if (data.length === 0) return [];
@@ -184,7 +184,7 @@ function readKey(reader: WireReader): KeyText {
   return `${reader.sizedString()}/${reader.sizedString()}/${reader.sizedString()}`;
 }
 
-/** Changes what the members and operators say of an instance, and nothing else. */
+/** Whether the command changes only the health or drain status of instances. */
 export function isOfCondition({ kind }: LoggedCommand): boolean {
   return kind === 'judge-instances' || kind === 'mark-drained';
 }

@@ -6,7 +6,7 @@ export function isLevelEntry(data: Uint8Array): boolean {
   return data[0] === levelTag;
 }
 
-/** The feature level that such an entry says, by a reader of its own. Throws where there is more in it. */
+/** Decodes a feature level entry, independently of src/. Throws on trailing bytes. */
 export function readLevelEntry(data: Uint8Array): number {
   const reader = new WireReader(data.subarray(1));
   const level = reader.varint();

@@ -3,18 +3,15 @@ import type { Observer, RunView, SimEvent } from '../types.ts';
 import { isLevelEntry, readLevelEntry } from './feature-level-entry.ts';
 import { isMembershipEntry } from './membership-entry.ts';
 
-/** From which level on a membership may say who has ordered it. */
+/** The first feature level at which a membership entry may record who requested it. */
 const causeLevel = 2;
 
-/**
- * The feature level of the cluster never falls, and nothing that older versions cannot read stands in the log before
- * the entry that allows it.
- */
+/** Checks that the feature level never falls, and that no entry uses a newer format before the level allows it. */
 export class FeatureLevels implements Observer {
   readonly name = 'feature-levels';
   readonly #view: RunView;
   #level = 1;
-  /** Of the last committed entry that was looked at. */
+  /** The index of the last committed entry that was checked. */
   #index = 0;
 
   constructor(view: RunView) {

@@ -3,8 +3,8 @@ import type { Ledger } from './ledger.ts';
 import { shown } from './views.ts';
 
 /**
- * When all is quiet each session that goes on is live, and knows exactly what it holds: what it lost it was told of,
- * what ended with a session before it has brought back, and nothing stands under its lease that it does not know.
+ * Checks that, once the cluster has settled, each open session is live and knows exactly which instances it holds: it
+ * was notified of lost ones, has restored those of an earlier session, and has no unknown ones on its lease.
  */
 export class Holdings implements Observer {
   readonly name = 'holdings';

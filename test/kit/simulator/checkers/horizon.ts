@@ -6,9 +6,8 @@ interface Step {
 }
 
 /**
- * What somebody has been told so far: the greatest revision of any answer or batch. Whoever asks afterwards for a
- * linearizable answer must be told no less. Kept with times, and with the order of the events, which decides among
- * those of one instant. An observer itself: it must see each event behind those that ask it.
+ * Tracks the highest revision in any response or batch so far. A later linearizable request must return at least this
+ * revision. Event order breaks ties in time. It must observe each event after the checkers that query it.
  */
 export class Horizon implements Observer {
   readonly name = 'horizon';
@@ -44,12 +43,12 @@ export class Horizon implements Observer {
     }
   }
 
-  /** What was known when the operation was called, and which event that was. */
+  /** The highest revision seen when the operation was called, and the number of that event. */
   askedAt(operation: Operation): { readonly revision: number; readonly order: number } {
     return this.#asked.get(operation.number) ?? { revision: 0, order: 0 };
   }
 
-  /** What was known before a moment, that moment itself left out. */
+  /** The highest revision seen strictly before `ms`. */
   before(ms: number): number {
     let [from, to] = [0, this.#steps.length];
     while (from < to) {

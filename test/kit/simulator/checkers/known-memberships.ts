@@ -8,7 +8,7 @@ import {
   withoutOutgoing,
 } from './membership-entry.ts';
 
-/** A membership and where it stands in logs. */
+/** A membership and its log position. */
 export interface KnownMembership {
   readonly index: number;
   readonly term: number;
@@ -16,13 +16,13 @@ export interface KnownMembership {
   readonly membership: LoggedMembership;
 }
 
-/** Every membership that any log is known to hold, and which of them are committed. Must be told before who asks. */
+/** Tracks the memberships in all logs, and which are committed. Must observe each event before its readers do. */
 export class KnownMemberships {
   /** By index and hash. */
   readonly #known = new Map<string, KnownMembership>();
   /** In the order of the log; the first is that of the cluster's beginning. */
   readonly #committed: KnownMembership[];
-  /** By term: those of its own term that its leader has sent, and of earlier ones, by index. */
+  /** The memberships that each leader has sent, including those of earlier terms, by leader's term and index. */
   readonly #sent = new Map<number, Map<number, KnownMembership>>();
 
   constructor(voters: readonly string[]) {
@@ -45,42 +45,42 @@ export class KnownMemberships {
     }
   }
 
-  /** The newest that is committed. */
+  /** The newest committed membership. */
   get newest(): KnownMembership {
     return this.#committed.at(-1) as KnownMembership;
   }
 
-  /** The newest that any log holds: it may never come to be committed. */
+  /** The newest membership in any log. It may never be committed. */
   get latest(): KnownMembership {
     let latest = this.newest;
     for (const one of this.#known.values()) if (one.index > latest.index) latest = one;
     return latest;
   }
 
-  /** Those by which a member may count now: the newest that is committed, and any that may follow it. */
+  /** The memberships that may define a quorum now: the newest committed one and its possible successors. */
   get current(): readonly KnownMembership[] {
     return [this.newest, ...[...this.#known.values()].filter((one) => one.index > this.newest.index)];
   }
 
-  /** The committed one that holds at this index. */
+  /** The committed membership in effect at this index. */
   committedAt(index: number): KnownMembership {
     return (this.#committed.findLast((one) => one.index <= index) ?? this.#committed[0]) as KnownMembership;
   }
 
-  /** Those that any log holds up to an index: of some that were superseded as well. */
+  /** The memberships in any log up to an index, including superseded ones. */
   upTo(index: number): readonly KnownMembership[] {
     return [...this.#known.values()].filter((one) => one.index <= index);
   }
 
-  /** What the leader of a term has sent of them, of any term. */
+  /** The memberships, of any term, that the leader of `term` has sent. */
   sentBy(term: number): readonly KnownMembership[] {
     return [...(this.#sent.get(term)?.values() ?? [])];
   }
 
   /**
-   * By which of them a leader may have counted when it commits this index: that in force there, or one that followed.
+   * The memberships whose quorum may have committed this index: the one in effect there, or a later one.
    *
-   * @param counted Everything up to here was known as committed before.
+   * @param counted The highest index that was already known to be committed.
    */
   countedBy(term: number, index: number, counted: number): readonly LoggedMembership[] {
     const own = this.sentBy(term).filter((one) => one.term === term && one.index <= index);
@@ -89,7 +89,7 @@ export class KnownMemberships {
       (one) => one.index >= least && one.term <= term,
     );
     const found = holding.map(({ membership }) => membership);
-    // It goes on from a joint state that is committed at once, and may not have told anybody of it.
+    // A leader leaves a committed joint state at once, and may not have sent that entry yet.
     for (const one of holding) {
       if (isJointState(one.membership) && one.index <= counted && one.index < index) {
         found.push(withoutOutgoing(one.membership));
@@ -98,7 +98,7 @@ export class KnownMemberships {
     return found;
   }
 
-  /** Where joint states stand that a leader of this term may have committed between two indexes, in order. */
+  /** The positions, in order, of joint states that this term's leader may have committed between two indexes. */
   jointBetween(term: number, above: number, below: number): readonly number[] {
     const between = [...this.#known.values()].filter((one) => {
       return isJointState(one.membership) && one.index > above && one.index < below && one.term <= term;
@@ -107,9 +107,9 @@ export class KnownMemberships {
   }
 
   /**
-   * Which of them a candidate may hold whose log ends there.
+   * The memberships that a candidate with this last entry may hold.
    *
-   * @param hasLedLast It led the last term in its log itself.
+   * @param hasLedLast Whether it was the leader of the last term in its log.
    */
   heldBy(lastIndex: number, lastTerm: number, hasLedLast: boolean): readonly LoggedMembership[] {
     const committed = this.committedAt(lastIndex);
@@ -117,14 +117,14 @@ export class KnownMemberships {
       return one.index > committed.index && one.index <= lastIndex && one.term <= lastTerm;
     });
     const held = [committed, ...above].map(({ membership }) => membership);
-    // A leader leaves a committed joint state at once, and may have lost its place before it told anybody.
+    // A leader leaves a committed joint state at once, and may have been deposed before it sent that entry.
     if (hasLedLast && committed.index < lastIndex && isJointState(committed.membership)) {
       held.push(withoutOutgoing(committed.membership));
     }
     return held;
   }
 
-  /** Undefined: it says no membership. Throws where it cannot be read. */
+  /** Returns undefined if this is not a membership entry. Throws if it is malformed. */
   note({ index, term, hash, data }: Entry): KnownMembership | undefined {
     if (!isMembershipEntry(data)) return undefined;
     const key = `${index} ${hash}`;

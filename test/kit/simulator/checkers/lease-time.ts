@@ -2,20 +2,20 @@ import type { MemberId } from '../../../../src/core/raft/types.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Ledger, LedgerLease } from './ledger.ts';
 
-/** When processes stood still. */
+/** When processes were paused. */
 export interface Pauses {
   readonly tickMs: number;
-  /** Of the member within these moments of the world's clock: how long, and how often. */
+  /** The total length and number of the member's pauses in this interval of world time. */
   of(member: MemberId, fromMs: number, toMs: number): { readonly ms: number; readonly count: number };
 }
 
-/** A side that stands still counts the tick that it was in, and the one in which it goes on. */
+/** A paused thread counts the tick in which it stopped and the one in which it resumes. */
 const ticksAPauseMax = 2;
 
 /**
- * The time of leases stands still with their leader: what it missed in a pause counts for no lease, since renewals may
- * lie unread in its sockets. So a lease lives its time beside all pauses of the leader that ends it, from the
- * beginning of its lead and from each acknowledged sign of life.
+ * Checks that lease time stops while the leader is paused, since renewals may wait unread in its sockets. A lease must
+ * live for its TTL plus the pauses of the leader that expires it, counted from that leader's election and from each
+ * acknowledged renewal.
  */
 export class LeaseTime implements Observer {
   readonly name = 'lease-time';

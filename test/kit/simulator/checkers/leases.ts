@@ -4,30 +4,30 @@ import type { Change, Ledger, LedgerLease } from './ledger.ts';
 import { printed } from './printed.ts';
 import { shown } from './views.ts';
 
-/** The greatest time between two leaders, and what the end of a lease may take beside it, by a member's clock. */
+/** The longest gap between two leaders, and the extra time that an expiry may take, by a member's clock. */
 const electionTimeoutMs = 1_000;
 const lateMsMax = 2_000;
-/** From the beginning of the phase of liveness: until everything that lay in broken links has come or gone. */
+/** The time from the start of the liveness phase until all messages held in broken links are delivered or lost. */
 const settleMs = 2_000;
-/** How often late ends are looked for. */
+/** The interval between checks for overdue expiries. */
 const lateEveryMs = 500;
 
-/** What clients did to keep a lease. */
+/** How clients have renewed a lease. */
 interface Care {
-  /** It must live until then: the latest acknowledged sign of life, and whose. */
+  /** The earliest allowed expiry, and the acknowledged renewal that guarantees it. */
   safeToMs: number;
   safeBy: string;
   /** When it was renewed last, as far as anybody can know. */
   lastMs: number;
-  /** Single renewals are told, so one that is not told was not made. */
+  /** Whether every renewal of this lease is recorded. */
   isRenewalTold: boolean;
   readonly clients: Set<string>;
 }
 
 /**
- * A lease lives at least its time from the sending of the last acknowledged sign of life, whatever the leader's clock;
- * none that has ended is renewed, or held by anybody; its instances go together. In the phase of liveness none stands
- * longer than promised.
+ * Checks that a lease lives for at least its TTL after the last acknowledged renewal was sent, whatever the leader's
+ * clock. An ended lease is never renewed or held, and its instances are removed together. In the liveness phase, no
+ * lease expires late.
  */
 export class Leases implements Observer {
   readonly name = 'leases';
@@ -99,7 +99,7 @@ export class Leases implements Observer {
     this.#safe(leaseId, care, startMs, ttlMs, printed(operation));
   }
 
-  /** By the library itself, beside all operations. */
+  /** Handles a background renewal by the client library. */
   #kept({ client, leaseId, sinceMs }: Extract<SimEvent, { kind: 'kept' }>): void {
     const care = this.#careOf(leaseId);
     care.clients.add(client);
@@ -155,7 +155,7 @@ export class Leases implements Observer {
     this.#tooEarly(`lease ${lease.leaseId} ended at ${lease.ended.atMs} (revision ${lease.ended.revision})`, care);
   }
 
-  /** What an ended lease held is gone, but for what is to go with further revisions. */
+  /** The instances of an ended lease must be gone, except those that later revisions will remove. */
   #checkEnd(lease: LedgerLease): void {
     if (lease.remaining > 0) return;
     this.#endings.delete(lease);
@@ -181,7 +181,7 @@ export class Leases implements Observer {
 
   #checkLate({ leaseId, ttlMs, keys }: LedgerLease, nowMs: number): void {
     const care = this.#care.get(leaseId);
-    // Without a word of its clients nobody knows what they do.
+    // Without recorded client activity, there may be unknown renewals.
     if (care === undefined || !this.#isLeft(care)) return;
     for (const open of this.#open.values()) {
       if (leaseIn(open) === leaseId && !this.#gone.has(open.client)) return;
@@ -195,7 +195,7 @@ export class Leases implements Observer {
     this.#breach(`lease ${leaseId} of ${ttlMs} ms, renewed last at ${care.lastMs}, holds ${held} at ${nowMs}`);
   }
 
-  /** Nobody renews it, or each renewal is told. */
+  /** Whether nobody renews the lease, or every renewal is recorded. */
   #isLeft({ isRenewalTold, clients }: Care): boolean {
     return isRenewalTold || [...clients].every((client) => this.#gone.has(client));
   }
@@ -239,7 +239,7 @@ function leaseIn({ action, outcome }: Operation): number {
   }
 }
 
-/** An acknowledged sign of life. What is written through a session is none. */
+/** Whether the operation counts as an acknowledged renewal. Session writes do not. */
 function isSign({ action, outcome }: Operation): boolean {
   if (action.kind === 'register') return action.lifetime === 'new' || action.lifetime === 'lease';
   if (action.kind === 'renew') return outcome?.kind === 'ok' && outcome.existed === true;

@@ -38,13 +38,13 @@ export interface DrainChange extends LoggedDrain {
   readonly atMs: number;
 }
 
-/** A command that changes settings or a lock, with its answer. */
+/** A command that changes settings or a lock, with its result. */
 export interface TableCommand {
   readonly command: LoggedCommand;
   readonly result: CommandResult;
-  /** Of its entry. */
+  /** The term of its entry. */
   readonly term: number;
-  /** Its place among all commands. */
+  /** Its position among all commands. */
   readonly order: number;
 }
 
@@ -55,7 +55,7 @@ export interface LedgerLease {
   readonly ttlMs: number;
   readonly isSession: boolean;
   readonly keys: Set<KeyText>;
-  /** Of one registration: it goes with its last instance. */
+  /** Whether a registration created the lease. It then ends with its last instance. */
   readonly isImplicit: boolean;
   /** When it ended, by a command of its own or with its last instance; undefined: it may live. */
   ended:
@@ -63,11 +63,11 @@ export interface LedgerLease {
         readonly atMs: number;
         readonly revision: number;
         readonly by: LeaseEnd;
-        /** Place of the command that ended it among all commands. */
+        /** The position of the ending command among all commands. */
         readonly order: number;
       }
     | undefined;
-  /** Instances that are to go with further revisions. */
+  /** The number of instances that later revisions will remove. */
   remaining: number;
 }
 
@@ -76,7 +76,7 @@ interface Version {
   readonly instance: LedgerInstance | undefined;
 }
 
-/** A service as it stands in keys; a name alone is of the namespace "default". */
+/** A service's path in keys. A bare name is in the namespace "default". */
 export function servicePath(service: string): string {
   return service.includes('/') ? service : `default/${service}`;
 }
@@ -87,8 +87,8 @@ export function inScope(scope: Scope, key: KeyText): boolean {
 }
 
 /**
- * The committed log as any member applied it first, and what it did: a dumb replay of the events, kept whole, so that
- * the state as of any revision can be asked. Fed by the checker of states; the others read.
+ * The committed log, as first applied by any member, and its effects. This reference model keeps all events, so the
+ * state at any revision can be queried. `StateSafety` writes it, and the other checkers read it.
  */
 export class Ledger {
   readonly entries: LedgerEntry[] = [];
@@ -98,13 +98,13 @@ export class Ledger {
   readonly leases = new Map<number, LedgerLease>();
   /** In the order of their ends. */
   readonly endedLeases: LedgerLease[] = [];
-  /** Of an empty state: as first told. */
+  /** The first reported hash of an empty state. */
   emptyHash = '';
   /** By revision: how many changes there are up to it. */
   readonly #changesTo: number[] = [0];
   readonly #versions = new Map<KeyText, Version[]>();
   readonly #keysOfService = new Map<string, Set<KeyText>>();
-  /** Of commands with a request id. */
+  /** The results of commands with a request id. */
   readonly #answers = new Map<string, string>();
   #order = 0;
 
@@ -120,7 +120,7 @@ export class Ledger {
     return this.entries[index - 1];
   }
 
-  /** Of the state at an index. */
+  /** The state hash at an index. */
   hashAt(index: number): string {
     return index === 0 ? this.emptyHash : (this.entry(index)?.hash ?? '');
   }
@@ -151,7 +151,7 @@ export class Ledger {
     return this.changes.slice(this.#changesTo[from] ?? 0, this.#changesTo[to] ?? this.changes.length);
   }
 
-  /** Everything of a scope that was there as of a revision. */
+  /** The instances in a scope at a revision. */
   scopeAt(scope: Scope, revision: number): Map<KeyText, LedgerInstance> {
     const found = new Map<KeyText, LedgerInstance>();
     for (const [path, keys] of this.#keysOfService) {
@@ -166,7 +166,7 @@ export class Ledger {
     return found;
   }
 
-  /** Takes the next entry. Returns what is wrong with it by itself, or ''. */
+  /** Appends the next entry. Returns why it is inconsistent, or ''. */
   add(applied: Applied, atMs: number): string {
     const { index, term, data, hash, results, events, member } = applied;
     const before = this.revision;
@@ -222,7 +222,7 @@ export class Ledger {
     return '';
   }
 
-  /** Whether the answer is that of an earlier attempt, and nothing was applied. */
+  /** Whether the command is a deduplicated retry, which applied nothing. */
   #isRepeat({ requestId }: LoggedCommand, result: CommandResult): boolean {
     if (requestId === '') return false;
     const answer = JSON.stringify(result);
@@ -273,7 +273,7 @@ export class Ledger {
     this.#ended(lease, result.revision, command.kind, atMs);
   }
 
-  /** The first that is told of a lease is its grant. */
+  /** The first mention of a lease is its grant. */
   #granted(lease: Omit<LedgerLease, 'keys' | 'ended' | 'remaining'>): void {
     if (this.leases.has(lease.leaseId)) return;
     this.leases.set(lease.leaseId, { ...lease, keys: new Set(), ended: undefined, remaining: 0 });
@@ -286,7 +286,7 @@ export class Ledger {
   }
 }
 
-/** What an event says of itself that its replay does not confirm, or ''. */
+/** Returns how an event contradicts its replay, or ''. */
 function problemOf(
   event: ChangeEvent,
   key: KeyText,

@@ -11,7 +11,7 @@ import type { Action, KeyText, Observer, Operation, RunView, SimEvent } from '..
 import { type Ledger, servicePath } from './ledger.ts';
 import { valuesOf } from './printed.ts';
 
-/** A run has few operations of each key: what needs more is given up, and told by `undecided`. */
+/** A run has few operations per key. A search that exceeds these limits is abandoned and reported in `undecided`. */
 export const searchLimits: Limits = { stepsPerKeyMax: 2_000_000, configurationsPerKeyMax: 200_000 };
 const refusals: readonly InstanceRefusal[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
 
@@ -22,20 +22,20 @@ interface Call {
 }
 
 /**
- * Looks at the end whether what clients were answered has one order. Left out are keys that a session held: it may have
- * had them back by itself, which is no call of anybody. The log is asked only whether something was replaced, where the
- * answer does not say it.
+ * Checks at the end of a run that the responses are linearizable. Skips keys that a session held, because automatic
+ * restores are not recorded calls. Reads the log only to learn whether an instance was replaced, if the response does
+ * not say.
  */
 export class Linearizability implements Observer {
   readonly name = 'linearizability';
-  /** Why a key was given up; '' : none was. */
+  /** Why the search for a key was abandoned, or ''. */
   undecided = '';
   readonly #view: RunView;
   readonly #ledger: Ledger;
   readonly #calls = new Map<number, Call>();
   readonly #sessionKeys = new Set<KeyText>();
   readonly #keysOfService = new Map<string, Set<KeyText>>();
-  /** Events are the clock: those of one instant have an order too. */
+  /** Event numbers serve as the clock, so that simultaneous events are ordered too. */
   #order = 0;
 
   constructor(view: RunView, ledger: Ledger) {
@@ -61,7 +61,7 @@ export class Linearizability implements Observer {
     else if (verdict.ok === 'unknown') this.undecided = verdict.why;
   }
 
-  /** Everything that has one order, or should have; times are numbers of events. */
+  /** The operations that must be linearizable. Times are event numbers. */
   history(): InstanceOperation[] {
     return [...this.#calls.values()].flatMap((call) => this.#operations(call));
   }
@@ -98,7 +98,7 @@ export class Linearizability implements Observer {
         return of(action.key, { kind: 'deregister', incarnation }, deregisterOutput(operation));
       }
       case 'batch':
-        // Which of them was there already is not said.
+        // The rejection does not say which instance already existed.
         if (outcome?.kind === 'refused') return [];
         return action.keys.flatMap((key, i) => {
           const content = action.values[i] ?? Number.NaN;
@@ -125,7 +125,7 @@ export class Linearizability implements Observer {
     }
   }
 
-  /** Where the answer does not say whether something was there, the log does. */
+  /** Consults the log if the response does not say whether the instance existed. */
   #registerOutput({ outcome }: Operation, key: KeyText): InstanceOutput | undefined {
     if (outcome?.kind === 'refused') return refused(outcome.reason);
     if (outcome?.kind !== 'ok') return undefined;
@@ -168,7 +168,7 @@ function deregisterOutput({ outcome }: Operation): InstanceOutput | undefined {
   return outcome?.kind === 'ok' ? { kind: 'deregistered', existed: outcome.existed === true } : undefined;
 }
 
-/** What is refused for another reason (a lease that is not there, ...) says nothing of the instance. */
+/** Rejections for other reasons, such as an unknown lease, reveal nothing about the instance. */
 function refused(reason: string): InstanceOutput | undefined {
   const known = refusals.find((one) => one === reason);
   return known === undefined ? undefined : { kind: 'refused', reason: known };

@@ -9,16 +9,16 @@ interface Place {
   readonly leaseId: number;
   /** The last call for it. */
   call: number;
-  /** Why it was asked for at first. */
+  /** The reason given in the first request. */
   readonly mark: string;
   /** 0: it waits. */
   fence: number;
 }
 
 /**
- * Locks, worked out from the commands of the log: each has one holder at a time, passes on in the order of the calls to
- * leases that live, and nobody else is told that it has the lock. In the end nothing is left of ended leases. That no
- * lease ends too early is left to the checker of leases.
+ * Checks locks against the log. A lock has one holder at a time and passes to live leases in request order. No other
+ * caller is told that it holds the lock. At the end, no ended lease holds or waits for one. `Leases` checks for early
+ * expiry.
  */
 export class Locks implements Observer {
   readonly name = 'locks';
@@ -101,7 +101,7 @@ export class Locks implements Observer {
     return place.fence > 0 ? { outcome: 'held', fence: place.fence } : { outcome: 'waiting', fence: 0 };
   }
 
-  /** Whether the lease had a place there. */
+  /** Returns whether the lease held or waited for the lock. */
   #giveUp(name: string, leaseId: number, { order, result }: TableCommand): boolean {
     const places = this.#places.get(name) ?? [];
     const at = places.findIndex((place) => place.leaseId === leaseId);
@@ -118,7 +118,7 @@ export class Locks implements Observer {
     this.#tokens.set(place.mark, tokens.add(revision));
   }
 
-  /** When the command of this place among all of the log was applied. */
+  /** Whether the lease was live when the command at position `order` was applied. */
   #isLive(leaseId: number, order: number): boolean {
     const lease = this.#ledger.leases.get(leaseId);
     return lease !== undefined && (lease.ended === undefined || lease.ended.order > order);

@@ -1,4 +1,4 @@
-/** Who belongs to the cluster, as an entry of the log says it: ids alone. */
+/** The member ids in a membership entry. */
 export interface LoggedMembership {
   readonly voters: readonly string[];
   /** The former voters, in a joint state; else empty. */
@@ -11,14 +11,14 @@ export interface LoggedMembership {
 
 const membershipTag = 240;
 const directoryBytes = 16;
-/** The form in which it says last who has ordered it, from where and why. */
+/** The format that ends with the actor, origin and reason of the change. */
 const formatOfCause = 2;
 
 export function isMembershipEntry(data: Uint8Array): boolean {
   return data[0] === membershipTag;
 }
 
-/** A reader of its own: what decodes it in src/ is checked by it. Throws where it cannot be read. */
+/** Decodes the entry independently of src/, to check the decoder there. Throws if it is malformed. */
 export function readMembershipEntry(data: Uint8Array): LoggedMembership {
   let at = 2;
   const number = (): number => {
@@ -62,7 +62,7 @@ export function isJointState({ outgoing }: LoggedMembership): boolean {
   return outgoing.length > 0;
 }
 
-/** What follows a joint state. */
+/** The membership that follows a joint state. */
 export function withoutOutgoing({ voters, outgoing, learners, learnersNext, removed }: LoggedMembership) {
   const gone = outgoing.filter((id) => !voters.includes(id) && !learnersNext.includes(id));
   return {
@@ -74,7 +74,7 @@ export function withoutOutgoing({ voters, outgoing, learners, learnersNext, remo
   } satisfies LoggedMembership;
 }
 
-/** Whether these decide: a majority of the voters, and of the former ones in a joint state. */
+/** Whether `has` selects a majority of the voters and, in a joint state, of the outgoing voters. */
 export function decides({ voters, outgoing }: LoggedMembership, has: (id: string) => boolean): boolean {
   const most = (ids: readonly string[]): boolean => 2 * ids.filter(has).length > ids.length;
   return most(voters) && (outgoing.length === 0 || most(outgoing));
@@ -84,7 +84,6 @@ export function everybodyOf({ voters, outgoing, learners }: LoggedMembership): s
   return [...new Set([...voters, ...outgoing, ...learners])];
 }
 
-/** For a person. */
 export function membershipText({ voters, outgoing, learners, removed }: LoggedMembership): string {
   const parts = [`voters ${voters.join(' ')}`];
   if (outgoing.length > 0) parts.push(`before ${outgoing.join(' ')}`);

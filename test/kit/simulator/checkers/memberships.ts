@@ -20,10 +20,10 @@ interface Asked {
 }
 
 /**
- * Who belongs to the cluster, as the log says it: at most one change that is not committed; none before the leader has
- * committed something of its own term; each follows from the one before, so that whatever decides by the one meets
- * whatever decides by the other; whoever leads was elected by voters of a membership that it holds, and nobody else; a
- * snapshot brings the membership of its index; nobody comes back who was removed, and nobody is told so who was not.
+ * Checks membership changes. At most one is uncommitted, and a leader makes none before it has committed an entry of
+ * its term. Quorums of consecutive memberships intersect. A leader is elected only by the voters of a membership that
+ * it holds. A snapshot has the membership of its index. Removed members never return, and only they get a removal
+ * notice.
  */
 export class Memberships implements Observer {
   readonly name = 'memberships';
@@ -33,7 +33,7 @@ export class Memberships implements Observer {
   readonly #asked = new Map<string, Asked>();
   /** Who led each term. */
   readonly #led = new Map<number, MemberId>();
-  /** Those that were looked at, by term of the sender, index and hash. */
+  /** The entries already checked, by sender's term, index and hash. */
   readonly #checked = new Set<string>();
   readonly #committed = new Set<number>();
   /** The term of each index, as leaders have sent it in their own. */
@@ -74,7 +74,7 @@ export class Memberships implements Observer {
     if (this.#led.has(term)) return;
     this.#led.set(term, member);
     const asked = this.#asked.get(`${term} ${member}`);
-    // Who is alone asks nobody.
+    // A sole voter requests no votes.
     if (asked === undefined) return;
     const held = this.#known.heldBy(asked.lastIndex, asked.lastTerm, this.#led.get(asked.lastTerm) === member);
     if (held.some((membership) => decides(membership, (id) => asked.votes.has(id)))) return;
@@ -97,7 +97,7 @@ export class Memberships implements Observer {
     }
   }
 
-  /** A leader has made this one itself, and tells it for the first time. */
+  /** Checks a change when the leader that made it first sends it. */
   #change({ from, term, commit }: AppendRequest, made: KnownMembership): void {
     const who = `leader ${from} of term ${term}`;
     const what = `the membership of entry ${made.index} (${membershipText(made.membership)})`;
@@ -115,13 +115,13 @@ export class Memberships implements Observer {
     if (problem !== undefined && !problems.includes(undefined)) this.#breach(`${who} makes ${what} ${problem}`);
   }
 
-  /** What the leader may have had in force before: what it surely holds, or anything newer that it may hold. */
+  /** The leader's possible previous memberships: the one that it certainly holds, and any newer ones. */
   #before(made: KnownMembership, term: number, commit: number): KnownMembership[] {
     const isBefore = (one: KnownMembership): boolean => one.index < made.index && one.term <= term;
     const sure = [this.#known.committedAt(made.index - 1), ...this.#known.sentBy(term).filter(isBefore)];
     const least = Math.max(...sure.map(({ index }) => index));
-    // It may have committed what it found in its log just now, and have told nobody. Some of these were superseded by
-    // others' entries, and it never held them.
+    // It may just have committed inherited entries without announcing it. Some of these were superseded, so it never
+    // held them.
     const perhaps = this.#known.upTo(commit).filter((one) => isBefore(one) && one.index > least);
     return [...sure.filter(({ index }) => index === least), ...perhaps];
   }
@@ -136,7 +136,7 @@ export class Memberships implements Observer {
     this.#breach(`${from} sends a snapshot of ${snapshot.index} with ${text}, it was ${membershipText(right)}`);
   }
 
-  /** Whoever has been removed stays so. */
+  /** Removals are permanent. */
   #commit(): void {
     const { index, membership } = this.#known.newest;
     if (this.#committed.has(index)) return;
@@ -151,7 +151,7 @@ export class Memberships implements Observer {
   }
 
   #says(member: MemberId, index: number, voters: string, learners: string): void {
-    // 0: as a disk or a snapshot had it.
+    // Index 0: the membership came from disk or a snapshot.
     if (index === 0) return;
     const right = this.#known.committedAt(index);
     const { membership } = right;
@@ -179,7 +179,7 @@ function wrongStep(before: LoggedMembership, made: LoggedMembership): string | u
   return odd === undefined ? undefined : `${behind}: ${odd}`;
 }
 
-/** What joint consensus does not allow of one membership that follows another; undefined: nothing. */
+/** Returns why the transition violates joint consensus, or undefined. */
 function oddStep(before: LoggedMembership, made: LoggedMembership): string | undefined {
   const same = (one: readonly string[], other: readonly string[]): boolean => one.join(' ') === other.join(' ');
   if (isJointState(before)) {
@@ -191,7 +191,7 @@ function oddStep(before: LoggedMembership, made: LoggedMembership): string | und
   return same(made.voters, before.voters) ? undefined : 'the voters are others, without a joint state';
 }
 
-/** Voters that decide by one of the two while those who are left decide by the other; undefined: there are none. */
+/** Returns a quorum of `one` that is disjoint from a quorum of `other`, or undefined. */
 export function apart(one: LoggedMembership, other: LoggedMembership): string | undefined {
   const all = [...new Set([...one.voters, ...one.outgoing, ...other.voters, ...other.outgoing])];
   for (let set = 0; set < 2 ** all.length; set++) {

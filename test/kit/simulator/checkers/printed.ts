@@ -43,7 +43,7 @@ function what(action: Action): string {
   }
 }
 
-/** Operations that are named; a change may have 128. */
+/** The most operations to print. A change may have 128. */
 const operationsNamedMax = 6;
 
 export function settingsText({ compare, otherwise, then }: SettingsChange): string {

@@ -2,7 +2,7 @@ import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Ledger } from './ledger.ts';
 import { printed } from './printed.ts';
 
-/** What is asked for in the phase of liveness, or open at its beginning, is answered within this. */
+/** The response time limit for requests that are sent in the liveness phase, or in flight at its start. */
 export const answerMsMax = 30_000;
 const lookEveryMs = 1_000;
 
@@ -12,7 +12,7 @@ interface Member {
   hash: string;
 }
 
-/** In the phase of liveness everything is answered in bounded time; in the end all members stand at the same state. */
+/** Checks that requests finish in bounded time in the liveness phase, and that all members end in the same state. */
 export class Progress implements Observer {
   readonly name = 'progress';
   readonly #view: RunView;

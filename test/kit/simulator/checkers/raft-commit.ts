@@ -5,7 +5,7 @@ interface Committed {
   readonly member: MemberId;
 }
 
-/** What any member ever knew to be committed, and since when. */
+/** The entries that any member has known to be committed, and since when. */
 export class CommittedEntries {
   readonly #entries = new Map<number, Committed>();
   readonly #steps: { readonly atMs: number; readonly index: number }[] = [];
@@ -34,7 +34,7 @@ export class CommittedEntries {
     return `${member} commits entry ${index} of ${own}, ${known.member} committed ${theirs}`;
   }
 
-  /** The last index that anybody knew before a moment, that moment itself left out. */
+  /** The highest commit index known strictly before `ms`. */
   before(ms: number): number {
     let [from, to] = [0, this.#steps.length];
     while (from < to) {

@@ -3,12 +3,12 @@ import type { KnownMemberships } from './known-memberships.ts';
 import { decides, membershipText } from './membership-entry.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 
-/** The disk of one life of a member, as if nothing un-synced had survived. */
+/** The synced contents of a member's disk during one process lifetime. */
 export interface DurableView {
   hasEntry(index: number): boolean;
-  /** As far as it was asked for. */
+  /** The last index, as far as the log has been queried. */
   readonly lastIndex: number;
-  /** The last entry of the log; undefined while a write is under way, which may supersede entries and yet survive. */
+  /** The last entry of the log; undefined while a write is in flight, which may supersede entries and yet survive. */
   settledEnd(): number | undefined;
   /** Undefined: none can be read. */
   hardState(): { readonly term: number; readonly vote: string } | undefined;
@@ -17,21 +17,21 @@ export interface DurableView {
 export interface RaftDisksOptions {
   readonly view: RunView;
   readonly memberships: KnownMemberships;
-  /** The disk of the life that begins. Undefined for a member that runs on a directory that is not its own. */
+  /** The disk of a starting process. Undefined if the member runs on the wrong directory. */
   readonly diskOf: (member: MemberId) => DurableView | undefined;
 }
 
-/** What the leader of one term can count. */
+/** The acknowledgements that the leader of one term can count. */
 interface Counted {
   readonly id: MemberId;
   readonly accepted: Map<MemberId, number>;
 }
 
 /**
- * Messages against disks: nothing is said that the sender could forget. A term and a vote are synced before they are
- * told, entries before they are acknowledged, and what is told as committed stands on the disks of a majority, of the
- * voters that the log names: those that have acknowledged it to this leader, and its own. Whoever starts on a log finds
- * all that was synced of it, or says that the log is damaged, and then does not vote until it has everything back.
+ * Checks messages against disks: a member sends nothing that it could lose in a crash. Terms and votes are synced
+ * before they are sent, and entries before they are acknowledged. An announced commit is on the disks of a majority of
+ * the log's voters, counting the leader and those that acknowledged it. A restarted member finds all synced entries, or
+ * reports corruption and does not vote until it is repaired.
  */
 export class RaftDisks implements Observer {
   readonly name = 'raft-disks';
@@ -39,14 +39,14 @@ export class RaftDisks implements Observer {
   readonly #disks = new Map<MemberId, DurableView | undefined>();
   /** By member: the last term that was found on its disk in this life. */
   readonly #terms = new Map<MemberId, number>();
-  /** By member: where its log ended when its last life did. */
+  /** By member: the last log index when its previous process ended. */
   readonly #ends = new Map<MemberId, number>();
-  /** Their logs are damaged, and they have said so. */
+  /** Members that have reported a corrupt log. */
   readonly #damaged = new Set<MemberId>();
-  /** By member: the index of the last snapshot that began to come. */
+  /** By member: the index of the last snapshot that it began to receive. */
   readonly #comes = new Map<MemberId, number>();
   readonly #counted = new Map<number, Counted>();
-  /** Known to somebody by rights. */
+  /** The highest index that is verified as committed. */
   #committed = 0;
 
   constructor(options: RaftDisksOptions) {
@@ -68,7 +68,7 @@ export class RaftDisks implements Observer {
 
   #down({ member, how }: Extract<SimEvent, { kind: 'down' }>): void {
     const disk = this.#disks.get(member);
-    // Of another's directory nothing is found again. What fails leaves nobody knows what.
+    // Nothing must be recovered from a wrong directory. After a failure, the contents are unknown.
     if (disk === undefined) return;
     const end = how === 'ended' ? undefined : disk.settledEnd();
     if (end === undefined) this.#ends.delete(member);
@@ -80,8 +80,8 @@ export class RaftDisks implements Observer {
     if (isDamaged) this.#damaged.add(member);
     else this.#damaged.delete(member);
     const [end, found] = [this.#ends.get(member), baseIndex + entries.length];
-    // It died between taking a snapshot and beginning its log anew behind it. What the old one had above was another
-    // leader's, or is to be acknowledged anew: that it remembers what it accepted is the matter of raft-promises.
+    // It crashed between installing a snapshot and restarting its log. Later entries were another leader's, or must be
+    // acknowledged again. `RaftPromises` checks that accepted entries survive.
     const isAnew = entries.length === 0 && this.#comes.get(member) === baseIndex;
     this.#comes.delete(member);
     if (isAnew || isDamaged) return;
@@ -95,7 +95,7 @@ export class RaftDisks implements Observer {
     if (disk === undefined) return;
     const votes = kind === 'vote-request' || (kind === 'vote-reply' && message.granted);
     if (votes && this.#damaged.has(from)) this.#breach(`${from} votes in term ${term} with a damaged log`);
-    // A pre-vote speaks of a term in which nobody is yet.
+    // A pre-vote carries a future term.
     if ((kind === 'vote-request' || kind === 'vote-reply') && message.preVote) return;
     if (term > (this.#terms.get(from) ?? 0)) this.#term(from, term, kind, disk);
     if (kind === 'vote-request') this.#vote(from, term, from, disk);
@@ -130,7 +130,7 @@ export class RaftDisks implements Observer {
   }
 
   #commits(leader: MemberId, term: number, index: number, disk: DurableView): void {
-    // On its way it may have committed a joint state, told nobody, and gone on with the new voters alone.
+    // It may have committed a joint state without announcing it, and continued with only the new voters.
     for (const joint of this.#options.memberships.jointBetween(term, this.#committed, index)) {
       if (this.#holdersOf(leader, joint, disk).some((ids) => this.#isEnough(ids, term, joint))) this.#committed = joint;
     }
@@ -147,7 +147,7 @@ export class RaftDisks implements Observer {
     );
   }
 
-  /** For each of its leads, as it may have counted this in an earlier one, and have had nobody to tell. */
+  /** One list for each term that it led: it may have committed the index in an earlier one without announcing it. */
   #holdersOf(leader: MemberId, index: number, disk: DurableView): readonly (readonly MemberId[])[] {
     const leads = [...this.#counted.values()].filter(({ id }) => id === leader);
     return leads.map(({ accepted }) => {

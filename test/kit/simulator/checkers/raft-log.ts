@@ -13,18 +13,18 @@ interface Place {
 /** What is known of one term's leader. */
 interface Leader {
   readonly id: MemberId;
-  /** Everything up to here was known as committed by somebody when it was first heard of as a leader. */
+  /** The highest known commit index when it was first seen as leader. */
   readonly committedBefore: number;
-  /** Its log, as far as it has told it. */
+  /** The part of its log that it has sent. */
   readonly log: Map<number, Place>;
-  /** By peer, the commit index told last. */
+  /** The last commit index sent to each peer. */
   readonly commits: Map<MemberId, number>;
 }
 
 /**
- * Logs and leaders, from all that members say: one leader a term; a leader changes nothing in its log; equal index and
- * term mean equal prefix; a leader holds what was committed before it, and commits only by entries of its own term; one
- * entry for each committed index, over all lives, with commits that never go back within one.
+ * Checks Raft's safety properties from the members' messages: one leader per term, leader append-only, log matching and
+ * leader completeness. A leader commits only through entries of its own term. Each committed index has one entry,
+ * across restarts, and the commit index of a process never decreases.
  */
 export class RaftLogs implements Observer {
   readonly name = 'raft-logs';
@@ -33,7 +33,7 @@ export class RaftLogs implements Observer {
   readonly #leaders = new Map<number, Leader>();
   /** By index: the hash of each term there. */
   readonly #hashes = new Map<number, Place[]>();
-  /** By member: the last entry told as committed in its present life. */
+  /** By member: the last entry that its current process reported as committed. */
   readonly #lives = new Map<MemberId, { readonly life: number; index: number }>();
 
   constructor(view: RunView, committed: CommittedEntries) {
@@ -41,12 +41,12 @@ export class RaftLogs implements Observer {
     this.#committed = committed;
   }
 
-  /** The entry that the leader of a term has at an index, as far as it has told; undefined: it has not. */
+  /** The hash of the entry that a term's leader has sent for an index, if any. */
   leaderHash(term: number, index: number): string | undefined {
     return this.#leaders.get(term)?.log.get(index)?.hash;
   }
 
-  /** Whether the leader of a term surely had, at this index, what is committed there. */
+  /** Whether a term's leader certainly had the committed entry at this index. */
   hadCommitted(term: number, index: number): boolean {
     const hash = this.#committed.at(index)?.hash;
     const leader = this.#leaders.get(term);
@@ -122,7 +122,7 @@ export class RaftLogs implements Observer {
     }
   }
 
-  /** What it commits above all that was known at its election must be by counting an entry of its own term. */
+  /** A leader may advance the commit index beyond its value at the election only through an entry of its own term. */
   #checkCommit(leader: Leader, who: string, to: MemberId, term: number, commit: number): void {
     const before = leader.commits.get(to) ?? 0;
     if (commit < before) this.#breach(`${who} told ${to} commit ${before}, and then ${commit}`);

@@ -6,7 +6,7 @@ import type { Strangers } from './strangers.ts';
 
 type Recovered = Extract<SimEvent, { kind: 'recovered' }>;
 
-/** What a member has said, over all its lives: its disk has to remember it. */
+/** The state that a member has announced, which must survive restarts. */
 interface Promises {
   term: number;
   readonly votes: Map<number, MemberId>;
@@ -17,9 +17,9 @@ interface Promises {
 }
 
 /**
- * What a member says it keeps, over all its lives: terms and boots never go back, one vote a term, and a log that holds
- * what it accepted, unless a leader of a later term took its place or the disk has damaged it. A confirmed read sees
- * what was committed before it was asked.
+ * Checks durability across restarts. Terms and boot numbers never decrease, and a member votes once per term. Its log
+ * keeps accepted entries unless a later leader overwrites them or the disk corrupts them. A confirmed read sees
+ * everything that was committed before the request.
  */
 export class RaftPromises implements Observer {
   readonly name = 'raft-promises';
@@ -67,7 +67,7 @@ export class RaftPromises implements Observer {
     const { from, to, fromBoot, term, kind } = message;
     const promises = this.#of(from);
     this.#checkBoot(from, fromBoot, promises);
-    // A pre-vote speaks of a term in which nobody is yet.
+    // A pre-vote carries a future term.
     if (kind === 'vote-request' && message.preVote) return;
     if (kind === 'vote-reply' && message.preVote && message.granted) return;
     const pair = `${from} ${to}`;
@@ -82,7 +82,7 @@ export class RaftPromises implements Observer {
     else if (kind === 'append-reply' && message.accepted) this.#accepted(message, promises);
   }
 
-  /** Each life has a boot of its own, higher than those before. */
+  /** Each restart must raise the boot number. */
   #checkBoot(member: MemberId, boot: number, promises: Promises): void {
     const life = this.#lives.get(member) ?? 0;
     if (boot === promises.boot && (life === promises.bootLife || promises.boot === 0)) return;
@@ -120,12 +120,12 @@ export class RaftPromises implements Observer {
       this.#breach(`${who} finds its vote of term ${term} for "${vote}", it gave it ${given}`);
     if (vote !== '' && given === undefined) promises.votes.set(term, vote);
     if (term > promises.term) promises.term = term;
-    // What is lost it has to be sent again, and to accept again.
+    // The member must receive and accept lost entries again.
     if (found.isDamaged) promises.accepted = undefined;
     if (promises.accepted !== undefined) this.#checkLog(found, promises.accepted, who);
   }
 
-  /** Behind what is committed a leader of a later term may have put other entries in place. */
+  /** A later leader may have overwritten uncommitted entries. */
   #checkLog(found: Recovered, accepted: { readonly term: number; readonly index: number }, who: string): void {
     const { entries, baseIndex } = found;
     const mayBeCut = found.term > accepted.term;

@@ -7,16 +7,16 @@ import { isSame, shown } from './views.ts';
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 type Discover = Extract<Action, { kind: 'discover' }>;
 
-/** What one client has read from one life of a member, in the order of the answers. */
+/** One client's reads from one member process, in response order. */
 interface Read {
   readonly order: number;
   readonly revision: number;
 }
 
 /**
- * What Discover answers: exactly the committed state as of the revision that it says, or what of it a filter leaves; no
- * less than was known when a linearizable one was asked; no less than the least revision asked for; not older than the
- * age that it states; and one client never sees one life of a member go back.
+ * Checks Discover. A response is exactly the committed state at its revision, after filtering. It respects the minimum
+ * revision and is no older than its stated age. A linearizable response includes everything seen before the request.
+ * One client's reads from one member process are monotonic.
  */
 export class Reads implements Observer {
   readonly name = 'reads';
@@ -65,7 +65,7 @@ export class Reads implements Observer {
     else this.#checkContent(operation, action, outcome);
   }
 
-  /** The age is taken on the member's clock at some time after the call: with the slowest clock it is the least. */
+  /** The member measures the age at some time after the call starts. The slowest clock gives the lower bound. */
   #checkAge(operation: Operation, { revision, ageMs = Number.POSITIVE_INFINITY }: Ok): void {
     if (!(ageMs >= 0)) this.#breach(operation, `answered with an age of ${ageMs} ms`);
     const sinceMs = operation.startMs - ageMs / this.#view.clockRateMin;
@@ -74,7 +74,7 @@ export class Reads implements Observer {
     this.#breach(operation, `answered revision ${revision} of age ${ageMs} ms, ${known} was known before ${sinceMs}`);
   }
 
-  /** Calls that one after the other met the same life of a member; one that ran across a start may be an old answer. */
+  /** Compares sequential calls to the same process. A call that spans a restart may have an old response. */
   #checkOrder(operation: Operation, { member, revision }: Ok, askedOrder: number): void {
     const start = this.#lastStart.get(member) ?? 0;
     if (askedOrder <= start) return;

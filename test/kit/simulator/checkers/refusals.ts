@@ -7,9 +7,9 @@ import { type LedgerInstance, shown } from './views.ts';
 type Register = Extract<Action, { kind: 'register' }>;
 
 /**
- * Nothing is refused without its reason: whoever is told that an instance is there, is another one, or is not there,
- * asked at a time at which that was so; and a lease that is said to be gone has ended. Also of keys that sessions hold,
- * whose calls have no order of their own. What a session is answered is left to the checkers of sessions.
+ * Checks that rejections are justified. If a response says that an instance exists, is superseded or is unknown, that
+ * was true at some time during the call. A lease reported as unknown has ended. This also covers keys held by sessions,
+ * which the linearizability checker skips. The session checkers cover responses to sessions.
  */
 export class Refusals implements Observer {
   readonly name = 'refusals';
@@ -66,7 +66,7 @@ export class Refusals implements Observer {
     this.#breach(operation, `that was not so between revision ${revision} and now, where the log has ${there}`);
   }
 
-  /** Whether it was so at any revision from what was known at the call on. */
+  /** Whether `is` held at any revision since the highest one seen when the call started. */
   #was(operation: Operation, key: KeyText, is: (there: LedgerInstance | undefined) => boolean): boolean {
     const { revision } = this.#horizon.askedAt(operation);
     if (is(this.#ledger.at(key, revision))) return true;

@@ -3,14 +3,13 @@ import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 
 interface Lead {
   readonly term: number;
-  /** Its serving side knows of it. */
+  /** Since when its serving side has known this. */
   readonly sinceMs: number;
 }
 
 /**
- * A renewal is acknowledged behind a round of a quorum that began after it came. Once an entry of a later term is
- * committed a majority has left the term before: whoever still takes itself for the leader there can confirm no renewal
- * that is sent from then on.
+ * Checks that a renewal is acknowledged only after a quorum round that began after it arrived. Once an entry of a later
+ * term is committed, a majority has left the old term, so its deposed leader cannot confirm new renewals.
  */
 export class Renewals implements Observer {
   readonly name = 'renewals';

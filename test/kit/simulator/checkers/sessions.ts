@@ -4,8 +4,8 @@ import { valuesOf } from './printed.ts';
 import { shown } from './views.ts';
 
 /**
- * Who an instance belongs to: what a session lost it never takes back by itself, only by an explicit start; what it has
- * back by itself was nobody's, or its own process's; and what it changes or removes is its own.
+ * Checks instance ownership. A session regains a lost instance only by explicit registration. It restores only
+ * instances that are unowned or belong to its process, and it updates and removes only its own.
  */
 export class Sessions implements Observer {
   readonly name = 'sessions';

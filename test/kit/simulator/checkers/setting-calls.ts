@@ -10,17 +10,17 @@ import { readSettingsResult, type SettingsResult } from './table-commands.ts';
 
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 
-/** What the log has made of a call. */
+/** The result of a call according to the log. */
 interface Answer {
   readonly change: SettingsChange;
   readonly result: CommandResult;
-  /** Undefined: it was refused. */
+  /** Undefined: it was rejected. */
   readonly made: SettingsResult | undefined;
 }
 
 /**
- * Calls about settings have one order, that of the log: each change does what follows from the versions before it,
- * once and as a whole; each answer says what the log says, and nobody is told an older state than anybody before.
+ * Checks that configuration calls are linearizable in log order. Each change applies once and atomically to the
+ * preceding versions. Each response matches the log and is no older than any earlier response.
  */
 export class SettingCalls implements Observer {
   readonly name = 'settings';

@@ -20,8 +20,8 @@ export function forgetsSettings({ deletedKeyBytesMax, deletedKeysMax }: StateMac
 type Outcome = SettingsResult['outcomes'][number];
 
 /**
- * All versions that settings ever had, worked out from the commands of the log. Which deleted settings a state has
- * forgotten depends on the bytes that they take: here either answer is right, if the bounds are small enough.
+ * All versions of all settings, derived from the log. Which deleted settings are evicted depends on their size, so with
+ * small limits this model accepts either result.
  */
 export class SettingVersions {
   readonly #bounds: StateMachineBounds;
@@ -39,7 +39,7 @@ export class SettingVersions {
     return found === undefined || found.value === 0 ? undefined : found;
   }
 
-  /** Whether a state without this change would be the same, since one revision cannot hold it. */
+  /** Whether the change has no effect because it does not fit in one revision. */
   isTooLarge(change: SettingsChange): boolean {
     const changed = this.#chosen(change).filter((operation) => {
       return operation.kind !== 'restore' && this.#next(operation, undefined) !== undefined;
@@ -47,7 +47,7 @@ export class SettingVersions {
     return changed.length > this.#bounds.eventsPerRevisionMax;
   }
 
-  /** Makes a change as the state has answered it. Returns what is wrong with that answer, or ''. */
+  /** Applies a change with the state machine's result. Returns why that result is wrong, or ''. */
   apply(change: SettingsChange, { outcomes, succeeded }: SettingsResult, revision: number): string {
     if (succeeded !== this.#holds(change)) return `comparisons ${succeeded ? 'held' : 'failed'}, and should not have`;
     const made = this.#chosen(change);

@@ -2,17 +2,17 @@ import { type StateMachineBounds, stateMachineBounds } from '../../../../src/cor
 import type { Observer, Operation, RunView, SettingsStep, SimEvent } from '../types.ts';
 import { forgetsSettings } from './setting-versions.ts';
 
-/** By key, what the members have when all is settled. A deletion may be known to nobody else. */
+/** The members' final version of each key. Clients may never have seen a deletion. */
 export type VersionsAtEnd = () => ReadonlyMap<string, number>;
 
-/** What one watch was told last. */
+/** The latest state that one watch has received. */
 interface Watched {
   readonly client: string;
   /** By key. */
   readonly versions: Map<string, number>;
-  /** By key: the revision at which its version was told. */
+  /** By key: the revision at which its version was received. */
   readonly toldAt: Map<string, number>;
-  /** These were gone at a reset, which does not tell by which version. */
+  /** Keys that were missing in a reset, which does not give the version of a deletion. */
   readonly gone: Set<string>;
   revision: number;
 }
@@ -32,7 +32,7 @@ export class SettingWatches implements Observer {
   readonly #watches = new Map<number, Watched>();
   /** By key: the value of each version that anybody was shown; 0 for a deletion. */
   readonly #values = new Map<string, Map<number, number>>();
-  /** By member: the revision of the last state that it has taken from another one. */
+  /** By member: the revision of the last snapshot that it installed. */
   readonly #replaced = new Map<string, number>();
 
   constructor(view: RunView, versionsAtEnd: VersionsAtEnd, bounds: StateMachineBounds) {
@@ -98,7 +98,7 @@ export class SettingWatches implements Observer {
         gone.add(name);
         continue;
       }
-      // Behind a reset, what was deleted before may have come and gone. A reset that changes nothing is not told.
+      // A deleted key may have been recreated and deleted before a reset. A reset without changes is not reported.
       const wasGone = this.#values.get(name)?.get(before ?? 0) === 0;
       const mayBeReset = this.#forgetsChanges || Math.max(...this.#replaced.values()) > (toldAt.get(name) ?? 0);
       const isAnyLater = gone.delete(name) || isReset || (wasGone && (mayBeReset || this.#forgetsSettings));

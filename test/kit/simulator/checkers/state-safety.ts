@@ -4,7 +4,7 @@ import type { Strangers } from './strangers.ts';
 
 type Loaded = Extract<SimEvent, { kind: 'loaded' }>;
 
-/** How far one life of a member has come. */
+/** The progress of one member process. */
 interface Life {
   readonly life: number;
   index: number;
@@ -12,9 +12,9 @@ interface Life {
 }
 
 /**
- * One log, one state: what any member in any life applies at an index is the same entry with the same outcome and
- * state hash; nothing is left out, repeated or taken back within a life; a loaded state is that of its index; each
- * revision is given once, and what it did agrees with a replay. Feeds the ledger, so it must see each event first.
+ * Checks state machine safety: at each index, all members apply the same entry with the same result and state hash. A
+ * process never skips, repeats or undoes an entry. A loaded state matches its index. Each revision is assigned once and
+ * agrees with a replay. This checker feeds the ledger, so it must see each event first.
  */
 export class StateSafety implements Observer {
   readonly name = 'state-safety';
@@ -38,7 +38,7 @@ export class StateSafety implements Observer {
     const { index, revision } = applied;
     const life = this.#life(applied);
     const who = `${applied.member} (life ${applied.life})`;
-    // What a stranger has loaded is not told.
+    // Loads from a wrong directory are not reported.
     const isFirst = life.index === 0 && this.#strangers.has(applied.member);
     if (index !== life.index + 1 && !isFirst) this.#breach(`${who} applied ${index} behind ${life.index}`);
     if (revision < life.revision) this.#breach(`${who} fell from revision ${life.revision} to ${revision} at ${index}`);

@@ -14,7 +14,7 @@ import { readView } from './views.ts';
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 type Register = Extract<Action, { kind: 'register' }>;
 
-/** The first breach of each checker. */
+/** The first violation of each checker. */
 interface Breach {
   readonly checker: string;
   readonly text: string;
@@ -23,8 +23,8 @@ interface Breach {
 export const key = 'default/api/one';
 
 /**
- * A story told to all checkers. Commands go through a real state machine, so that the story is one that can be; each
- * bad one then changes one thing.
+ * A scripted history that is fed to all checkers. Commands run on a real state machine, so the history is valid until a
+ * test alters one detail.
  */
 export class Story implements RunView {
   nowMs = 1_000;
@@ -79,7 +79,7 @@ export class Story implements RunView {
     return this.#lives.get(member) ?? 0;
   }
 
-  /** One entry, not told to anybody yet. */
+  /** Creates an entry without notifying the checkers. */
   entry(...bodies: readonly CommandBody[]): Applied {
     const index = ++this.#index;
     const data = bodies.length === 0 ? new Uint8Array(0) : entryOf(...bodies);
@@ -125,12 +125,12 @@ export class Story implements RunView {
     this.tell({ kind: 'returned', operation });
   }
 
-  /** Answered at the present revision, with these fields. */
+  /** Completes the operation at the current revision, with these fields. */
   ok(operation: Operation, fields: Partial<Ok> = {}): void {
     this.return(operation, { kind: 'ok', revision: this.revision, member: 'a', ...fields });
   }
 
-  /** A persistent registration, or another one, asked for, applied and answered. */
+  /** Requests, applies and acknowledges a registration, persistent by default. */
   register(value: number, fields: Partial<Register> = {}, tags: readonly string[] = [], client = 'x'): Operation {
     const action = registerAction(value, fields);
     const operation = this.invoke(action, client);
@@ -193,7 +193,7 @@ export class Story implements RunView {
   }
 }
 
-/** The first that is broken is this checker's, and says all of these. */
+/** Expects that the first violation comes from `checker` and contains all `texts`. */
 export function expectBreach(story: Story, checker: string, ...texts: readonly string[]): void {
   const [first] = story.breaches;
   expect(first?.checker).toBe(checker);

@@ -9,9 +9,8 @@ const kinds: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Members that run on a directory that is not their own, or an old copy of it: they count as lost, and what they say
- * breaks no promise of the member whose name they bear. An observer itself: it must see each event before those that
- * ask it.
+ * Tracks members that run on a wrong directory or an old copy of their own. They count as lost, so their messages are
+ * not held against the real member. It must observe each event before the checkers that query it.
  */
 export class Strangers implements Observer {
   readonly name = 'strangers';

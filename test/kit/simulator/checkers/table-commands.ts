@@ -2,7 +2,7 @@ import { must } from '../../../../src/base/assert.ts';
 import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 
-// A second reading of what src/core/state-machine/tables/config-table.ts and lock-table.ts write, that shares no code with them.
+// Independent decoders for src/core/state-machine/tables/config-table.ts and lock-table.ts.
 
 const operationKinds = ['put', 'delete', 'restore'] as const;
 const lockKinds = ['lock', 'unlock', 'release'] as const;
@@ -13,7 +13,7 @@ export interface SettingsResult {
   readonly outcomes: readonly { readonly version: number; readonly isChanged: boolean }[];
 }
 
-/** A change of a lock. Fields that its kind has not are '' and 0. */
+/** A lock change. Fields that do not apply to its kind are '' or 0. */
 export interface LoggedLock {
   readonly kind: (typeof lockKinds)[number];
   readonly name: string;
@@ -36,7 +36,7 @@ export function readSettings(reader: WireReader): SettingsChange {
     const rest = { kind, name: reader.sizedString(), value: 0, version: 0 };
     if (kind === 'delete') return rest;
     if (kind === 'restore') return { ...rest, version: reader.varint() };
-    // Clients of these runs write numbers, with blanks behind them.
+    // Simulated clients write numbers padded with trailing spaces.
     const value = Number(Buffer.from(reader.sized()).toString());
     reader.varint();
     reader.byte();

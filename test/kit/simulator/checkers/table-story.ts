@@ -4,7 +4,7 @@ import type { CommandBody, CommandResult } from '../../../../src/core/state-mach
 import type { Action, Observer, Operation, Outcome, RunView } from '../types.ts';
 import { type Applied, Ledger } from './ledger.ts';
 
-/** Commands with their reasons, which go through a real state machine, and calls; told to one checker. */
+/** A scripted history of commands and calls for one checker. The commands run on a real state machine. */
 export class TableStory implements RunView {
   readonly nowMs = 0;
   readonly clockRateMax = 1;
@@ -24,7 +24,7 @@ export class TableStory implements RunView {
     this.breaches.push(text);
   }
 
-  /** @param falsify What the log says instead. */
+  /** @param falsify Alters the logged result. */
   apply(
     body: CommandBody,
     reason: string,
@@ -42,7 +42,7 @@ export class TableStory implements RunView {
     this.#checker.see({ kind: 'returned', operation });
   }
 
-  /** The first breach; '': there is none. */
+  /** Returns the first violation, or ''. */
   end(): string {
     this.#checker.atEnd?.();
     return this.breaches[0] ?? '';

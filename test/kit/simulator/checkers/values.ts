@@ -12,8 +12,8 @@ interface Removal {
 }
 
 /**
- * Nothing is in the log that nobody sent, that its caller was told had no effect, or that was sent once and is there
- * twice; and nothing leaves it without somebody's wish or the end of its lease.
+ * Checks that every value in the log was sent by a client, was not reported as failed, and is applied only once. An
+ * instance is removed only on request or when its lease ends.
  */
 export class Values implements Observer {
   readonly name = 'values';
@@ -38,7 +38,7 @@ export class Values implements Observer {
     else if (event.kind === 'applied') {
       const { changes } = this.#ledger;
       for (let change = changes[this.#seenTo]; change !== undefined; change = changes[++this.#seenTo]) {
-        // What is said of an instance leaves it as it is.
+        // A status change leaves the value unchanged.
         if (isOfCondition(change.command)) continue;
         // Consul's clients have their own checkers.
         if (change.key.startsWith(`${consulNamespace}/`)) continue;
@@ -60,7 +60,7 @@ export class Values implements Observer {
     else asked.push(removal);
   }
 
-  /** What is told to have had no effect after it was seen. */
+  /** Detects a write that is reported as failed after it appeared in the log. */
   #returned(operation: Operation): void {
     if (!isDead(operation)) return;
     for (const [key, value] of valuesOf(operation.action)) {
@@ -110,7 +110,7 @@ export class Values implements Observer {
       if (cause === 'lease-revoked' && !this.#revoked.has(leaseId)) this.#breach(`${where}: nobody has revoked it`);
       return;
     }
-    // The end of a session takes all that it holds; nobody else can end it so.
+    // Closing a session removes all its instances, and only its client can close it.
     if (command.kind === 'close-session' || command.kind === 'reap-lease') {
       if (this.#ledger.leases.get(leaseId)?.isSession !== true) this.#breach(`${where}: by ${command.kind}`);
       if (!this.#closed.has(leaseId)) this.#breach(`${where}: nobody has closed its session`);
@@ -134,8 +134,8 @@ function isDead({ outcome }: Operation): boolean {
 }
 
 /**
- * What may happen only once. A session has back what it held, once in each further session; and what it updates may be
- * its way to ask whether something is still there.
+ * Identifies a write that may happen only once. An instance may be restored once per new session, and a session may use
+ * an update to test whether an instance still exists.
  */
 function onceBy({ key, command }: Change, value: number): string {
   if (command.kind !== 'write-session') return `${value} by ${command.kind}`;

@@ -3,9 +3,9 @@ import type { Change, Ledger } from './ledger.ts';
 
 type Probed = Extract<SimEvent, { kind: 'probed' }>;
 
-/** What one member found last of an instance. */
+/** One member's latest check result for an instance. */
 interface Found {
-  /** When it began to find what it finds now. */
+  /** When the result last changed. */
   sinceMs: number;
   atMs: number;
   fails: boolean;
@@ -13,13 +13,12 @@ interface Found {
   readonly failedOnce: boolean;
 }
 
-/** Undisturbed for so long, members have a leader that knows who checks, and one verdict after two checks. */
+/** After this long without faults, a leader knows who checks, and has an aggregate status from two checks. */
 export const quietMs = 10_000;
 
 /**
- * What the log says of checks is what members have found: an instance fails only if one found so. While nothing
- * disturbs the members, a failure needs two of them, and two that find it make it one. In the end, when everything
- * works, none is failing.
+ * Checks the logged health status against the members' results. An instance fails only if a member saw it fail. Without
+ * faults, two such members are necessary and sufficient. At the end, when all targets are healthy, none is failing.
  */
 export class Verdicts implements Observer {
   readonly name = 'verdicts';
@@ -68,7 +67,7 @@ export class Verdicts implements Observer {
     if (fails && this.#isQuiet) this.#checkFound(key, [...ofKey.values()]);
   }
 
-  /** Two find it failing, for longer than the leader needs to say so. */
+  /** Detects two members that have seen a failure for longer than the leader needs to log it. */
   #checkFound(key: KeyText, found: readonly Found[]): void {
     const sinceMs = this.#view.nowMs - quietMs;
     const recent = found.filter(({ atMs }) => atMs >= sinceMs);

@@ -10,7 +10,7 @@ export interface LedgerInstance extends SeenInstance {
   readonly drained: boolean;
 }
 
-/** Reads an InstanceView {spec, meta} by itself: field numbers of proto/rollcall/v1/instance.proto. */
+/** Decodes an InstanceView {spec, meta} independently, by the field numbers of proto/rollcall/v1/instance.proto. */
 export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
   let value = Number.NaN;
   const tags: string[] = [];
@@ -41,7 +41,7 @@ export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
   return { key, value, incarnation, createRevision, modifyRevision, leaseId, tags, failing, drained };
 }
 
-/** One pair of the metadata: its number where the pair is the value's, otherwise what was known before. */
+/** Returns the number in a metadata pair if the pair holds the value, otherwise `known`. */
 function valueIn(pair: WireReader, known: number): number {
   let [key, value] = ['', ''];
   while (pair.next()) {
@@ -56,7 +56,7 @@ export function hasTag(instance: LedgerInstance | undefined, tag: string): boole
   return instance !== undefined && (tag === '' || instance.tags.includes(tag));
 }
 
-/** For messages: nothing, or what tells one instance from another. */
+/** Formats the distinguishing fields of an instance for messages. */
 export function shown(instance: SeenInstance | undefined): string {
   if (instance === undefined) return 'nothing';
   const { value, incarnation, modifyRevision, leaseId } = instance;

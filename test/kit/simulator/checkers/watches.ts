@@ -7,13 +7,13 @@ import { hasTag, isSame, type LedgerInstance, shown } from './views.ts';
 
 type StepEvent = WatchStep['events'][number];
 
-/** Where histories and queues reach back at least; below it a reset may be right. */
+/** The minimum sizes of histories and queues. Beyond them, a reset is allowed. */
 export interface ResetBounds {
-  /** Revisions behind the last one that every member keeps. */
+  /** The number of past revisions that every member keeps. */
   readonly historyRevisionsMin: number;
-  /** A watcher may be behind by so many events before its client gives up to hold them. */
+  /** The number of events that a client buffers for a slow watcher. */
   readonly queuedEventsMin: number;
-  /** One revision may have so many events before it is too large to wait. */
+  /** The number of events above which a revision is too large to queue. */
   readonly revisionEventsMin: number;
 }
 
@@ -28,27 +28,28 @@ interface Watch {
   readonly about: Scope;
   /** As of the last step, or the resume point. */
   to: number;
-  /** At which event that was told. */
+  /** The number of the event that reported `to`. */
   lastEvent: number;
   /** It begins with a snapshot. */
   fresh: boolean;
   ended: boolean;
   readonly openedMs: number;
-  /** What somebody knew when it was opened. */
+  /** The highest revision seen when the watch was opened. */
   readonly known: number;
   last: WatchStep | undefined;
 }
 
-/** What a change is to a watch. */
+/** A change as a watch should see it. */
 interface Told {
   readonly kind: 'put' | 'delete' | 'leaves';
   readonly change: Change;
 }
 
 /**
- * Every watch against the log: it begins with all that was there, goes on without gap or repeat from where it stood,
- * also on another member; plain batches say each change at its revision, coalesced ones each changed instance once;
- * what leaves the filter is told; marks of progress hide nothing; and in the end each has been told everything.
+ * Checks every watch against the log. It starts with the full state and continues without gaps or duplicates, even on
+ * another member. Plain batches have each change at its revision, and coalesced ones each changed instance once.
+ * Instances that leave the filter are reported, progress notifications skip no change, and every watch has caught up at
+ * the end.
  */
 export class Watches implements Observer {
   readonly name = 'watches';
@@ -57,7 +58,7 @@ export class Watches implements Observer {
   readonly #horizon: Horizon;
   readonly #bounds: ResetBounds;
   readonly #watches = new Map<number, Watch>();
-  /** When each member took its state from disk or from another, last. */
+  /** When each member last loaded its state from disk or a snapshot. */
   readonly #loaded = new Map<string, { readonly event: number; readonly revision: number }>();
   #events = 0;
 
@@ -86,7 +87,7 @@ export class Watches implements Observer {
     for (const [number, { about, client, ended, last, to, openedMs }] of this.#watches) {
       if (ended) continue;
       if (last === undefined) {
-        // With a resume point there may have been nothing to tell.
+        // A resumed watch may have had no changes to receive.
         const isOwed = to === 0 || this.#changes(about, to, revision).length > 0;
         if (!isOwed || this.#view.nowMs - openedMs <= answerMsMax) continue;
         this.#view.breach(this.name, `watch ${number} of ${client}, opened at ${openedMs}, was never told anything`);
@@ -137,7 +138,7 @@ export class Watches implements Observer {
     if (to < watch.to) this.#breach(step, `falls behind ${watch.to}`);
     switch (step.kind) {
       case 'snapshot':
-        // One that is linearizable states no age.
+        // A linearizable snapshot has no age.
         if (watch.last === undefined && ageMs === 0 && to < watch.known) {
           this.#breach(step, `is linearizable, ${watch.known} was known when it was opened`);
         }
@@ -146,8 +147,7 @@ export class Watches implements Observer {
         this.#checkWhole(step);
         break;
       case 'reset':
-        // One that begins anew is told as a reset, since it replaces what was there.
-        // At revision 0 there is nothing to go on from.
+        // A restarted watch gets a reset, which replaces its state. Revision 0 cannot be resumed from.
         if (!watch.fresh && watch.to > 0) this.#checkResetAllowed(step, watch);
         else if (watch.fresh && watch.last === undefined) this.#breach(step, 'is a reset where a snapshot was to come');
         this.#checkWhole(step);
@@ -167,7 +167,7 @@ export class Watches implements Observer {
     watch.last = step;
   }
 
-  /** It was made at some time behind the opening: no older than its age as of then, by the slowest clock. */
+  /** The snapshot was made after the watch opened, so its age, by the slowest clock, also holds as of then. */
   #checkAge(step: WatchStep, { openedMs }: Watch): void {
     const known = this.#horizon.before(openedMs - step.ageMs / this.#view.clockRateMin);
     if (step.to >= known) return;
@@ -203,7 +203,7 @@ export class Watches implements Observer {
     }
   }
 
-  /** Each instance once, as of the end; each that differs from what was held is there. */
+  /** Every instance that differs from the watcher's state must appear once, in its final state. */
   #checkCoalesced(step: WatchStep): void {
     const { from, to, events, tag } = step;
     const changed = new Set<string>();
@@ -281,7 +281,7 @@ export class Watches implements Observer {
     this.#breach(step, `is a reset from ${from}, the log ends at ${this.#ledger.revision} and reaches back far enough`);
   }
 
-  /** What the changes in (from, to] are to a watch. */
+  /** The changes in (from, to] as a watch should see them. */
   #changes(watch: Scope, from: number, to: number): Told[] {
     const told: Told[] = [];
     for (const change of this.#ledger.changesIn(from, to)) {

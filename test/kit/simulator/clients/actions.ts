@@ -12,7 +12,7 @@ import { SimWatch } from './sim-watch.ts';
 import { traffic } from './traffic-actions.ts';
 import { batch, deregister, discover, grant, grantAlone, register, revoke, update } from './unary-actions.ts';
 
-/** Shares of the kinds of actions. */
+/** The relative weight of each kind of action. */
 export interface ActionMix {
   readonly writes: number;
   readonly reads: number;
@@ -24,7 +24,7 @@ export interface ActionMix {
 const sessionsMax = 2;
 const watchesMax = 4;
 
-/** Does one thing on one host: which, and how, is decided by what is drawn for this action alone. */
+/** Runs one action on one host. Only this action's own random draws decide what it does. */
 export async function act(host: ClientHost, draw: Draw, { writes, reads, leases, sessions, watches }: ActionMix) {
   const { process } = host;
   const kind = draw.weighted({
@@ -120,10 +120,10 @@ async function lease(process: ClientProcess, draw: Draw): Promise<void> {
   }
 }
 
-/** Longer than a lease lives beyond its time with the slowest tick of these runs. */
+/** Exceeds the time by which a lease can outlive its TTL at the slowest simulated tick. */
 const brinkMsMost = 450;
 
-/** Leases that are left alone until about the moment of their end, and are wanted then: it may be on its way. */
+/** Leaves leases idle until about their expiry and then uses them, to race with the expiry. */
 async function brink(process: ClientProcess, draw: Draw): Promise<void> {
   const ttlMs = draw.within(1_000, 2_500);
   const offsets = Array.from({ length: draw.within(2, 5) }, () => draw.within(0, brinkMsMost));
@@ -177,7 +177,7 @@ function watch(host: ClientHost, draw: Draw): void {
     process.watchPauseMs = draw.within(200, 8_000) * process.world.ttlScale;
   } else if (process.watches.length < watchesMax) {
     const all = draw.chance(0.3);
-    // Goes on where another watch of the same scope stands, as a process does that has kept where it was.
+    // Resumes at the revision of another watch of the same scope, like a process that saved its position.
     const since = some !== undefined && draw.chance(0.3) ? some.revision : 0;
     const scope =
       since > 0 && some !== undefined
@@ -188,7 +188,7 @@ function watch(host: ClientHost, draw: Draw): void {
             tagged: draw.chance(0.25),
           };
     const pauseMs = draw.chance(0.4) ? draw.within(200, 5_000) : 0;
-    // A reader that is behind, and is to be told how fresh things are, is where marks could hide what waits.
+    // With a slow reader, progress notifications could overtake queued events.
     const progressIntervalMs = draw.chance(pauseMs > 0 ? 0.8 : 0.4)
       ? draw.within(100, 2_000) * process.world.ttlScale
       : undefined;

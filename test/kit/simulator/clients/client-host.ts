@@ -16,14 +16,14 @@ export interface HostOptions {
   readonly world: ClientWorld;
   readonly clock: World;
   readonly seed: number;
-  /** Of its clock against true time. */
+  /** The rate of its clock relative to true time. */
   readonly rate: number;
   readonly callTimeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly windowBytes: number;
 }
 
-/** The machine of one client: its clock, the process that runs on it, and one that should not run any more. */
+/** A client's machine: its clock, its current process, and possibly a zombie process. */
 export class ClientHost {
   readonly name: string;
   readonly isSteady: boolean;
@@ -31,7 +31,7 @@ export class ClientHost {
   readonly #options: HostOptions;
   #process: ClientProcess;
   #started = 0;
-  /** Stands still while another process does its work, and goes on one day. */
+  /** A paused process that was replaced and will resume later. */
   #former: ClientProcess | undefined;
 
   constructor(options: HostOptions) {
@@ -50,7 +50,7 @@ export class ClientHost {
     return this.#former === undefined ? [this.#process] : [this.#process, this.#former];
   }
 
-  /** The process ends without a word, and another one is there after a while and does its work. */
+  /** Crashes the process and starts a replacement after a delay. */
   crash(restartAfterMs: number, newValue: () => number): void {
     const left = leftBy(this.#process);
     this.#process.crash();
@@ -68,8 +68,8 @@ export class ClientHost {
   }
 
   /**
-   * The process is taken for dead: another one does its work. Then it goes on, and lives for a while beside the other,
-   * from which it must not take anything back.
+   * Pauses the process and starts a replacement. The old process later resumes and runs alongside the new one for a
+   * while. It must not take any instance back.
    */
   replace(frozenMs: number, besideMs: number, newValue: () => number): void {
     if (this.#former !== undefined) return;
@@ -84,7 +84,7 @@ export class ClientHost {
     clock.setTimer(frozenMs + besideMs, () => this.#endFormer());
   }
 
-  /** Everything that was done to it is undone: one process that runs, with readers that keep up. */
+  /** Heals all faults, leaving one running process whose readers keep up. */
   mend(): void {
     this.#endFormer();
     this.machine.setRate(1);
@@ -115,13 +115,13 @@ export class ClientHost {
   }
 }
 
-/** What is taken over by an explicit start: some of what the process before had in its sessions. */
+/** The most session instances of its predecessor that a process registers again explicitly. */
 const takenOverMax = 3;
 
-/** What a process leaves to the one that does its work behind it. */
+/** The state that a process passes to its replacement. */
 interface Legacy {
   readonly keys: readonly KeyText[];
-  /** Where a watch stood that had been read so far. */
+  /** The scope and resume point of a watch. */
   readonly watch: WatchScope | undefined;
 }
 

@@ -16,11 +16,11 @@ export interface ClientWorld {
   readonly wire: ClientWire;
   readonly recorder: Recorder;
   readonly keys: KeySpace;
-  /** How many times as long as usual leases live: 1 for those of a few seconds. */
+  /** The multiplier for lease TTLs. 1 gives a few seconds. */
   readonly ttlScale: number;
   /** `host:port` of each member. */
   readonly addresses: readonly string[];
-  /** Something that no client may ever see: a breach. */
+  /** Reports a violation: something that no client may ever see. */
   readonly onFault: (text: string) => void;
 }
 
@@ -28,7 +28,7 @@ export interface ClientWorld {
 export interface HeldLease {
   readonly leaseId: number;
   readonly ttlMs: number;
-  /** By the keeper, which renews untold; otherwise each renewal is an operation. */
+  /** Whether the lease keeper renews it in the background. Otherwise each renewal is a recorded operation. */
   readonly isKept: boolean;
 }
 
@@ -40,11 +40,11 @@ export interface ProcessOptions {
   readonly seed: number;
   readonly callTimeoutMs: number;
   readonly attemptTimeoutMs: number;
-  /** Of one stream. */
+  /** The flow control window of each stream. */
   readonly windowBytes: number;
 }
 
-/** One life of one client's process: the real client, and what it holds. */
+/** One client process: the real client library and the resources that it holds. */
 export class ClientProcess {
   readonly name: string;
   readonly host: string;
@@ -56,9 +56,9 @@ export class ClientProcess {
   readonly sessions: SimSession[] = [];
   readonly watches: SimWatch[] = [];
   readonly settingsWatches = new Set<SettingsWatch>();
-  /** How long it takes over each message of its watches, ms: beyond its window they wait at the member. */
+  /** The time to read each watch message. Messages beyond the window wait at the member. */
   watchPauseMs = 0;
-  /** The greatest revision that an answer has shown it. */
+  /** The highest revision in any response. */
   revision = 0;
   #keeper: LeaseKeeper | undefined;
   readonly #machine: MachineClock;
@@ -90,7 +90,7 @@ export class ClientProcess {
     return this.#over;
   }
 
-  /** It runs, and does not stand still. */
+  /** Whether it is running and not paused. */
   get isAwake(): boolean {
     return !this.#over && !this.clock.isFrozen;
   }
@@ -113,25 +113,25 @@ export class ClientProcess {
     if (at !== -1) this.leases.splice(at, 1);
   }
 
-  /** Tells that a lease lives so long for certain, by the clock of this process. */
+  /** Records a lease's guaranteed remaining time, by this process's clock. */
   kept(leaseId: number, ttlMs: number, remainingMs: number): void {
     const sentMs = this.clock.monotonicMs() - (ttlMs - remainingMs);
     this.world.recorder.kept(this.name, leaseId, this.#machine.worldMsAt(sentMs));
   }
 
-  /** Tells what its sessions have been answered since. */
+  /** Records newly acknowledged session renewals. */
   tellLives(): void {
     if (this.#over) return;
     for (const session of this.sessions) session.tellLife();
   }
 
-  /** Tells what its sessions believe to hold. */
+  /** Records the instances that its sessions believe they hold. */
   tellHoldings(): void {
     if (this.#over) return;
     for (const session of this.sessions) session.tellHoldings();
   }
 
-  /** Tells the recorder of a call and its outcome. Undefined where the process ended before. */
+  /** Records a call and its outcome. Returns undefined if the process ended first. */
   async call(action: Action, run: () => Promise<Outcome>): Promise<Outcome | undefined> {
     if (this.#over) return undefined;
     const operation = this.begin(action);
@@ -151,7 +151,7 @@ export class ClientProcess {
   }
 
   finish(operation: Operation, outcome: Outcome): Outcome | undefined {
-    // A process that is gone has no last words.
+    // A dead process records nothing.
     if (this.#over) return undefined;
     this.#open.delete(operation);
     if (outcome.kind === 'ok') this.revision = Math.max(this.revision, outcome.revision);
@@ -169,7 +169,7 @@ export class ClientProcess {
     }
   }
 
-  /** Ends without a word. */
+  /** Ends the process without cleanup. */
   crash(): void {
     if (this.#over) return;
     this.tellLives();

@@ -1,7 +1,7 @@
 import { must } from '../../../../src/base/assert.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 
-/** Spreads a run's seed and a number over the seeds of what is drawn for that number alone. */
+/** Derives an independent seed from a run's seed and a number. */
 export function seedFor(seed: number, what: number): number {
   let mixed = (seed % 2 ** 32) ^ Math.imul(what + 1, 0x9e3779b1) ^ Math.floor(seed / 2 ** 32);
   for (let round = 0; round < 3; round += 1) {
@@ -11,7 +11,7 @@ export function seedFor(seed: number, what: number): number {
   return (what % 2 ** 20) * 2 ** 32 + ((mixed ^ (mixed >>> 16)) >>> 0);
 }
 
-/** What one action draws: leaving out another moves none of it. */
+/** The random source of one action. Omitting other actions does not affect it. */
 export class Draw {
   readonly #random: SeededRandom;
 

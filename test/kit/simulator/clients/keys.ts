@@ -4,7 +4,7 @@ import type { KeyText } from '../types.ts';
 import { pathOf } from '../world/targets.ts';
 import type { Draw } from './draw.ts';
 
-/** Services that clients fight over, and how many ids each has. */
+/** Services that clients compete for, and how many ids each has. */
 const contended = [
   { service: 'shop', ids: 6 },
   { service: 'cart', ids: 3 },
@@ -12,18 +12,18 @@ const contended = [
 
 export const privateService = 'own';
 export const services: readonly string[] = [...contended.map(({ service }) => service), privateService];
-/** What some instances carry, and some watches and reads ask for. */
+/** A tag that some instances have, and that some watches and reads filter by. */
 export const tag = 'blue';
 
 const contendedSettings = 4;
 const firstsOfMany = 20;
 
-/** An outcome that stays open doubles what a search for an order must try: then the id is used no more. */
+/** Each unknown outcome doubles the linearizability search, so an id is retired after this many. */
 const unknownMax = 2;
 
 /**
- * Which instances clients use: a few that all of them fight over, and some of each client's own. An id with too many
- * outcomes that nobody knows retires, and another one takes its place.
+ * The instances that clients use: a few contended ones, and some private to each client. An id with too many unknown
+ * outcomes is replaced.
  */
 export class KeySpace {
   readonly #slots = contended.flatMap(({ service, ids }) =>
@@ -33,7 +33,7 @@ export class KeySpace {
   readonly #unknown = new Map<KeyText, number>();
   readonly #incarnations = new Map<KeyText, number>();
 
-  /** One of those that everybody uses, or with `own` mostly of this client's own. */
+  /** Picks a contended key or, with `own`, usually one of this client's private keys. */
   pick(draw: Draw, host: string, own: boolean = false): KeyText {
     if (draw.chance(own ? 0.6 : 0.2)) return keyText(privateService, `${host}-${draw.below(4)}`);
     const { service, n, generation } = must(this.#slots[draw.below(this.#slots.length)], 'slot of a key');
@@ -45,13 +45,13 @@ export class KeySpace {
     return `k${draw.below(contendedSettings)}`;
   }
 
-  /** Many settings that are next to each other; most calls have most of them in common. */
+  /** A long range of adjacent settings. The ranges of most calls largely overlap. */
   manySettings(draw: Draw, countMax: number): string[] {
     const first = draw.below(firstsOfMany);
     return Array.from({ length: draw.within(1, countMax) }, (_, n) => `k-${first + n}`);
   }
 
-  /** What any client has last heard of a setting; 0: it is not there. */
+  /** The last version of a setting that any client has seen. 0: not found. */
   versionOf(name: string): number {
     return this.#versions.get(name) ?? 0;
   }

@@ -10,7 +10,7 @@ const lockNames = ['job', 'job~1', 'nightly'];
 const waitMsMax = 15_000;
 const heldMsMax = 4_000;
 
-/** Waits for a lock, or does not; holds it for a while; gives it up, or leaves that to the end of its lease. */
+/** Acquires a lock, with or without waiting. Later releases it or lets its lease expire. */
 export async function lock(process: ClientProcess, draw: Draw): Promise<void> {
   const { recorder, ttlScale } = process.world;
   const name = draw.pick(lockNames);
@@ -25,7 +25,7 @@ export async function lock(process: ClientProcess, draw: Draw): Promise<void> {
       try {
         const got = await process.client.lock(name, { ttlMs, waitMs, reason: mark, signal: givenUp.signal });
         held = must(got instanceof HeldLock ? got : undefined, 'a lock of the client');
-        // The checker of leases holds the members to it.
+        // The lease checker enforces this guarantee.
         process.kept(held.leaseId, ttlMs, held.remainingMs);
         return { kind: 'ok', revision: held.fence, member: '', fence: held.fence };
       } catch (error) {

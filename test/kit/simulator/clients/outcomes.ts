@@ -5,7 +5,7 @@ import type { Outcome, SeenInstance } from '../types.ts';
 
 export type Ok = Extract<Outcome, { kind: 'ok' }>;
 
-/** Answers that what is registered gives: as good as any other. */
+/** Rejections caused by the registry's state. They are valid responses. */
 const verdicts: ReadonlySet<string> = new Set([
   'UNKNOWN_INSTANCE',
   'UNKNOWN_LEASE',
@@ -14,7 +14,7 @@ const verdicts: ReadonlySet<string> = new Set([
   'CHANGED_MEANWHILE',
 ]);
 
-/** Those that a client which keeps to the interface must never get: a fault of ours. */
+/** Reasons that a correct client must never get. They indicate a bug. */
 const faults: ReadonlySet<string> = new Set([
   'INVALID_FIELD',
   'MALFORMED_MESSAGE',
@@ -27,14 +27,14 @@ const faults: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * What interrupts a stream and would go unseen: the library goes on with another member, as it should. A member that
- * stops may say INTERNAL.
+ * Whether a stream error indicates a bug, which the library's failover would hide. A stopping member may return
+ * INTERNAL.
  */
 export function isStreamFault({ reason }: ClientError): boolean {
   return reason !== 'INTERNAL' && faults.has(reason);
 }
 
-/** How a call that was rejected ended. A read that failed told nothing. Throws what no client should see. */
+/** The outcome of a call that threw. A failed read reveals nothing. Rethrows errors that no client should see. */
 export function rejected(thrown: unknown, isWrite: boolean): Outcome {
   if (!(thrown instanceof ClientError)) throw thrown;
   const { reason, mayHaveApplied } = thrown;
@@ -53,7 +53,7 @@ export function seen(instance: Instance): SeenInstance {
   return { key: `${namespace}/${service}/${id}`, value, incarnation, modifyRevision, leaseId };
 }
 
-/** Of a setting; 0: it is not there. */
+/** The value of a setting. 0: not found. */
 export function valueOf(entry: ConfigEntry | undefined): number {
   return entry === undefined || entry.deleted ? 0 : Number(entry.text);
 }

@@ -11,13 +11,13 @@ import { answered, seen } from './outcomes.ts';
 
 const v1 = rollcall.v1;
 
-/** How long each copy of a request may take, and how late the last one leaves: well within what members remember. */
+/** The timeout of each duplicate, and the delay of the last one. Both are well within the deduplication window. */
 const copyTimeoutMs = 3_000;
 const copyLateMsMax = 8_000;
-/** One that is sent once waits for what the member itself says, also where that has no quorum. */
+/** Long enough to get the member's own response, even without a quorum. */
 const plainTimeoutMs = 9_000;
 
-/** Reasons by which a member says for certain that it has not taken a write. */
+/** Reasons that guarantee that a write was not accepted. */
 const untaken: ReadonlySet<string> = new Set([
   'UNREACHABLE',
   'NO_LEADER',
@@ -35,10 +35,7 @@ interface CopyPlan {
 
 type Copy = { readonly bytes: Buffer } | { readonly error: ClientError };
 
-/**
- * A write of a small client that knows no request ids: it is sent once, to any member, and where the answer is lost
- * nobody may repeat it.
- */
+/** A write without a request id, as from a minimal client. It is sent once, to any member, and must not be retried. */
 export async function plainWrite(process: ClientProcess, draw: Draw): Promise<void> {
   await rawWrite(process, draw, '', [
     { address: draw.pick(process.world.addresses), afterMs: 0, timeoutMs: plainTimeoutMs },
@@ -46,8 +43,8 @@ export async function plainWrite(process: ClientProcess, draw: Draw): Promise<vo
 }
 
 /**
- * A write that something between the client and the members repeats: the same bytes with the same request id go to
- * several members, some of them late. It is one operation; every answer to it must be the same.
+ * A write that a proxy duplicates: the same bytes and request id go to several members, some late. It is one operation,
+ * and all responses must agree.
  */
 export async function duplicatedWrite(process: ClientProcess, draw: Draw): Promise<void> {
   const requestId = `copy-${process.name}-${draw.below(2 ** 40)}`;
@@ -121,7 +118,7 @@ function copyOf(
   });
 }
 
-/** The outcome as of the first answer that settles it; what comes later must say the same. */
+/** Returns the outcome of the first definite response. Later responses must agree. */
 function firstOf(
   process: ClientProcess,
   answers: readonly Promise<Copy>[],
@@ -157,14 +154,14 @@ function refusal(error: ClientError): Outcome {
   return { kind: untaken.has(error.reason) ? 'failed' : 'unknown', reason: error.reason };
 }
 
-/** What a repeat must be answered with again, whoever answers. */
+/** The part of an outcome that must be equal for all duplicates. */
 function resultOf(outcome: Outcome): string {
   if (outcome.kind !== 'ok') return `${outcome.kind} ${outcome.reason}`;
   const { incarnation, replaced, existed, leaseId } = outcome;
   return `ok ${JSON.stringify({ incarnation, replaced, existed, leaseId })}`;
 }
 
-/** A stale read of a small client: of any member, whatever state it is in. */
+/** A stale read by a minimal client, from any member in any state. */
 export async function plainRead(process: ClientProcess, draw: Draw): Promise<void> {
   const address = draw.pick(process.world.addresses);
   const service = draw.pick(services);
@@ -179,12 +176,12 @@ export async function plainRead(process: ClientProcess, draw: Draw): Promise<voi
   });
 }
 
-/** One renewal of a lease that no keeper keeps, by any member, told as an operation. */
+/** Renews a lease that has no keeper through any member, as a recorded operation. */
 export function renew(process: ClientProcess, draw: Draw, lease: HeldLease): Promise<void> {
   return renewAt(process, draw.pick(process.world.addresses), lease);
 }
 
-/** The same asked of every member at once: one of them may be a leader that the others have left. */
+/** Sends a renewal to all members at once, since one may be a deposed leader. */
 export async function renewEverywhere(process: ClientProcess, lease: HeldLease): Promise<void> {
   await Promise.all(process.world.addresses.map((address) => renewAt(process, address, lease)));
 }
@@ -197,7 +194,7 @@ async function renewAt(process: ClientProcess, address: string, { leaseId, ttlMs
     if (status !== KEEP_ALIVE_STATUS_RENEWED && status !== KEEP_ALIVE_STATUS_UNKNOWN) {
       return { kind: 'unknown', reason: 'NO_LEADER' };
     }
-    // An answer to a renewal says no revision: only what this process knew already.
+    // A renewal response has no revision, so use the one that this process already knew.
     const existed = status === KEEP_ALIVE_STATUS_RENEWED;
     return { kind: 'ok', revision: process.revision, member: memberOf(address), existed };
   });

@@ -15,7 +15,7 @@ const ttlMs = 3_000;
 
 type Written = rollcall.v1.SessionWritten;
 
-/** One stream of a session without the library, which never does what is tried here. */
+/** A raw session stream, for sequences that the client library never sends. */
 class RawStream {
   readonly #process: ClientProcess;
   readonly #channel: RawChannel;
@@ -44,7 +44,7 @@ class RawStream {
     this.#stream.write(bytes);
   }
 
-  /** The next response that fits; why there is none, where the stream ends or falls silent. */
+  /** Returns the next matching response, or a reason if the stream ends or times out. */
   next<Found>(find: (response: rollcall.v1.SessionResponse) => Found | undefined): Promise<Found | string> {
     return new Promise((resolve) => {
       const settle = (found: Found | string): void => {
@@ -67,7 +67,7 @@ class RawStream {
     });
   }
 
-  /** Says so before it closes its side: otherwise a member may take that for the end of the session. */
+  /** Announces the detach before the half-close, which a member might otherwise treat as the end of the session. */
   leave(): void {
     if (!this.#ended) {
       this.#stream.write(requestOf({ leave: {} }));
@@ -78,9 +78,8 @@ class RawStream {
 }
 
 /**
- * A session that moves to another stream while what it said on the first is still under way: what the first stream
- * brings behind the takeover must change nothing, the last write is answered again with its result, and an earlier one
- * has no effect.
+ * Moves a session to a second stream while writes on the first are in flight. Late writes on the first stream must
+ * change nothing. Repeating the last write returns its result, and repeating an earlier one has no effect.
  */
 export async function takenOverSession(process: ClientProcess, draw: Draw): Promise<void> {
   const { recorder, addresses } = process.world;
@@ -106,7 +105,7 @@ export async function takenOverSession(process: ClientProcess, draw: Draw): Prom
       second.send(change);
       return outcomeOf(await second.next(writtenOf(2)), true);
     });
-    // One that was overtaken: members refuse it, and end the stream for it.
+    // An outdated write: the member rejects it and ends the stream.
     second.send(start);
     await second.next(writtenOf(1));
   } finally {
@@ -146,7 +145,7 @@ async function started(
   return outcome?.kind === 'ok' ? outcome.incarnation : undefined;
 }
 
-/** Whatever becomes of the stream: nothing that it brings now may take effect. */
+/** Writes to the superseded stream. This must have no effect, whatever happens to the stream. */
 async function lateOnFirst(process: ClientProcess, stream: RawStream, key: string, incarnation: number): Promise<void> {
   const value = process.world.recorder.next('value');
   await process.call({ kind: 'update', key, value, incarnation }, async () => {

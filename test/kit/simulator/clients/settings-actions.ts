@@ -60,18 +60,18 @@ async function get(process: ClientProcess, name: string): Promise<void> {
   );
 }
 
-/** Writes, deletes or brings back many settings that are otherwise left alone. */
+/** Writes, deletes or restores many settings that are otherwise left alone. */
 async function many(process: ClientProcess, draw: Draw): Promise<void> {
   const { keys } = process.world;
   const kind = draw.weighted({ put: 3, delete: 3, restore: 1 }) ?? 'put';
   const names = keys.manySettings(draw, kind === 'restore' ? restoredMax : operationsMax);
   const operations = names.map((name) => operationOn(process, draw, kind, name));
-  // A transaction has no operation for it.
+  // Transactions have no restore operation.
   if (kind === 'restore') await Promise.all(operations.map((operation) => changeOne(process, draw, operation)));
   else await change(process, draw, { compare: [], then: operations, otherwise: [] });
 }
 
-/** A few settings together, if others are as they were seen last. */
+/** Changes a few settings atomically if others still have their last seen versions. */
 function transaction(process: ClientProcess, draw: Draw): SettingsChange {
   const { keys } = process.world;
   const some = (): string[] => [...new Set(Array.from({ length: draw.below(4) }, () => keys.pickSetting(draw)))];
@@ -91,11 +91,11 @@ function operationOn(
   return { kind, name, value: kind === 'put' ? world.recorder.next('value') : 0, version };
 }
 
-/** By the call for one setting, which names its version as a condition. */
+/** Uses the single-key call, which takes the expected version as a condition. */
 async function changeOne(process: ClientProcess, draw: Draw, operation: SettingOperation): Promise<void> {
   const { kind, name, version } = operation;
   const known = process.world.keys.versionOf(name);
-  // What somebody else has changed since is refused.
+  // A conditional write is rejected after a concurrent change.
   const isConditional = draw.chance(0.5) && (kind === 'put' || known > 0);
   const compare = isConditional ? [{ name, version: known }] : [];
   const condition = isConditional && known > 0 ? { ifVersion: known } : {};
@@ -145,7 +145,7 @@ async function call(
     try {
       return await ordered(() => run(process.client.config, mark));
     } catch (error) {
-      // A version that is not kept any more, or more changes than one revision holds: the log says whether it is so.
+      // The version is no longer kept, or the change exceeds one revision. The checker verifies this against the log.
       const isRefused = error instanceof ClientError && error.reason === 'INVALID_FIELD';
       if (!isRefused) throw error;
       return { kind: 'refused', reason: error.reason };
@@ -153,7 +153,7 @@ async function call(
   });
 }
 
-/** The number alone counts. */
+/** Only the number in the text is significant. */
 function textOf(draw: Draw, { value }: SettingOperation): string {
   return `${value}${' '.repeat(draw.chance(0.1) ? largeBytes : 0)}`;
 }

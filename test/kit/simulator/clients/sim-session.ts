@@ -5,25 +5,25 @@ import { instanceOf, keyOf } from './keys.ts';
 import type { Ok } from './outcomes.ts';
 import { answered, isStreamFault } from './outcomes.ts';
 
-/** How long one call through a session may take, ms: the library itself waits as long as the session goes on. */
+/** The timeout of a session call. The library itself waits as long as the session lasts. */
 const callTimeoutMs = 8_000;
 const noRevision: Outcome = { kind: 'unknown', reason: 'NO_REVISION' };
 
-/** One session of a process, with every call on it told. */
+/** A session whose calls are all recorded. */
 export class SimSession {
   readonly restore: boolean;
   readonly ttlMs: number;
-  /** Keys with a call under way: one at a time for each. */
+  /** Keys with a call in flight, at most one per key. */
   readonly busy = new Set<KeyText>();
-  /** What was ever registered through it, the newest last. */
+  /** All keys ever registered through it, newest last. */
   readonly started = new Set<KeyText>();
-  /** What it was ever asked to register: a call that was given up may have worked. */
+  /** All keys that it tried to register. An abandoned call may have succeeded. */
   readonly #tried = new Set<KeyText>();
-  /** The last call on these was given up, and may still be carried out: nobody knows the incarnation then. */
+  /** Keys whose last call was abandoned and may still be applied, so their incarnation is unknown. */
   readonly #unsure = new Set<KeyText>();
   readonly #process: ClientProcess;
   readonly #session: Session;
-  /** As of what was told last: until when it lived for certain. */
+  /** The last recorded time until which the session is guaranteed to live. */
   #toldToMs = Number.NEGATIVE_INFINITY;
   #isClosing = false;
   #ended = false;
@@ -70,18 +70,18 @@ export class SimSession {
     return this.#session.incarnationOf(keyOf(key)) !== undefined;
   }
 
-  /** Tells of a sign of life that was acknowledged since. */
+  /** Records a newly acknowledged renewal. */
   tellLife(): void {
     const { sessionId, remainingMs } = this.#session;
     if (sessionId === 0 || remainingMs === undefined) return;
     const toMs = this.#process.clock.monotonicMs() + remainingMs;
-    // The clock's own rounding is no news.
+    // Ignore clock rounding.
     if (toMs < this.#toldToMs + 1) return;
     this.#toldToMs = toMs;
     this.#process.kept(sessionId, this.ttlMs, remainingMs);
   }
 
-  /** Tells what it holds, unless it is on its way to its end. */
+  /** Records its instances, unless it is closing. */
   tellHoldings(): void {
     if (!this.isUsable) return;
     const { state, sessionId } = this.#session;
@@ -124,7 +124,7 @@ export class SimSession {
   }
 
   async deregister(key: KeyText): Promise<void> {
-    // One that comes back by itself may have another incarnation by the time that it is removed.
+    // An automatic restore may change the incarnation before the removal.
     const incarnation = this.restore ? 0 : this.#knownIncarnation(key);
     await this.#exclusively(key, () =>
       this.#process.call({ kind: 'deregister', key, incarnation }, async () => {
@@ -144,7 +144,7 @@ export class SimSession {
     }
     await this.#process.call({ kind: 'close-session', sessionId }, async () => {
       await this.#session.close();
-      // Its end is told without a revision: this one is behind it.
+      // Closing returns no revision, so read a later one.
       const read = await this.#revision();
       return read === undefined ? noRevision : { ...read, existed: true };
     });
@@ -159,7 +159,7 @@ export class SimSession {
     this.busy.add(key);
     const outcome = await run();
     this.busy.delete(key);
-    // The writes of a session are carried out in order: behind one that was answered none is open.
+    // Session writes are applied in order, so a response settles all earlier ones.
     if (outcome?.kind === 'unknown') this.#unsure.add(key);
     else if (outcome?.kind === 'ok') this.#unsure.delete(key);
   }
@@ -175,7 +175,7 @@ export class SimSession {
       const { header } = await this.#process.client.listServices({ prefix: 'none' });
       return answered(header);
     } catch {
-      // No quorum in time: what was done stands, but nobody can say behind which revision.
+      // No quorum in time: the write stands, but its revision is unknown.
       return undefined;
     }
   }

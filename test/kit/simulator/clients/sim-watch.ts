@@ -6,7 +6,7 @@ import type { ClientProcess } from './client-process.ts';
 import { tag } from './keys.ts';
 import { isStreamFault, seen } from './outcomes.ts';
 
-/** What a watch is about, and where it begins. */
+/** The scope and starting point of a watch. */
 export interface WatchScope {
   readonly service: string;
   readonly prefix: string;
@@ -18,7 +18,7 @@ export interface WatchScope {
   readonly progressIntervalMs: number | undefined;
 }
 
-/** One watch of a process, and its reader, which may take its time. */
+/** A watch and its reader, which may be slow. */
 export class SimWatch {
   readonly number: number;
   readonly scope: WatchScope;
@@ -48,7 +48,7 @@ export class SimWatch {
     void this.#read();
   }
 
-  /** All up to here was read: another process may go on here. */
+  /** The last revision read. Another process may resume from it. */
   get revision(): number {
     return this.#watch.revision;
   }

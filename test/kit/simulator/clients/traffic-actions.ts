@@ -5,7 +5,7 @@ import type { Draw } from './draw.ts';
 import { services } from './keys.ts';
 import { answered } from './outcomes.ts';
 
-/** Asks where to call a service, takes something out of it, or gives it back. */
+/** Resolves a service, or starts or cancels a drain. */
 export async function traffic(process: ClientProcess, draw: Draw): Promise<void> {
   const { keys, ttlScale } = process.world;
   const kind = draw.weighted({ resolve: 6, drain: 2, undrain: 1.5 }) ?? 'resolve';
@@ -43,14 +43,14 @@ async function resolve(process: ClientProcess, draw: Draw): Promise<void> {
   });
 }
 
-/** A cluster that some members of an older version are in knows no drains and no keys yet. */
+/** Handles feature level errors: a cluster with older members does not support drains or keys yet. */
 export async function ordered(run: () => Promise<Outcome>): Promise<Outcome> {
   try {
     return await run();
   } catch (error) {
     const isTooEarly = error instanceof ClientError && error.message.includes('needs feature level');
     if (!isTooEarly) throw error;
-    // Another member, which knew the level already, may have taken an earlier attempt.
+    // A member that already knew the new level may have accepted an earlier attempt.
     return { kind: 'unknown', reason: error.reason };
   }
 }

@@ -8,7 +8,7 @@ const ttlMsMin = 1_000;
 const ttlMsMost = 6_000;
 const leasesMax = 4;
 
-/** Registers without a session: for good, with a lease of its own or another, with and without conditions. */
+/** Registers without a session: persistently or on a new or existing lease, with or without conditions. */
 export async function register(process: ClientProcess, draw: Draw, lease: HeldLease | undefined): Promise<void> {
   const { keys, recorder } = process.world;
   const key = keys.pick(draw, process.host);
@@ -69,7 +69,7 @@ export async function batch(process: ClientProcess, draw: Draw): Promise<void> {
   for (let left = draw.within(2, 4); left > 0; left -= 1) chosen.add(keys.pick(draw, process.host));
   const names = [...chosen];
   const values = names.map(() => recorder.next('value'));
-  // One that is there refuses all of them.
+  // One existing instance makes the whole batch fail.
   const absent = draw.chance(0.4) ? names.filter(() => draw.chance(0.5)) : [];
   await process.call({ kind: 'batch', keys: names, values, absent }, async () => {
     const { header, results } = await process.client.batchRegister({

@@ -12,9 +12,9 @@ import { instanceOf, KeySpace } from './keys.ts';
 import { answered } from './outcomes.ts';
 
 export interface WorkloadMix extends ActionMix {
-  /** In all, spread evenly over the time. */
+  /** The total number of actions, spread evenly over the run. */
   readonly actions: number;
-  /** How many times as long as usual leases live. */
+  /** The multiplier for lease TTLs. */
   readonly ttlScale: number;
   /** Hosts with one process each. */
   readonly clients: number;
@@ -30,35 +30,35 @@ export interface WorkloadOptions {
   readonly mix: WorkloadMix;
   /** From `start` to the last action, ms. */
   readonly durationMs: number;
-  /** The time is cut into so many equal parts, and what happens in one is drawn when it begins. Default: 1. */
+  /** The number of equal time slices. The actions of each are drawn when it begins. Default: 1. */
   readonly slices?: number;
-  /** So many hosts, the first ones, have processes that never fail or stand still. Default: none. */
+  /** The number of hosts, from the first, whose processes never crash or pause. Default: 0. */
   readonly steadyClients?: number;
-  /** When something else happens: clients are busiest then. From `start`, ms; default: never. */
+  /** The times of other events, in ms from `start`. Clients are busiest then. Default: none. */
   readonly momentsMs?: readonly number[];
   /** An action to leave out, by its ordinal: all others stay as they are. Default: none. */
   readonly leavesOut?: (ordinal: number) => boolean;
-  /** What no client may ever be told: a breach. */
+  /** Reports a violation: something that no client may ever see. */
   readonly onFault: (text: string) => void;
 }
 
-/** A process with more calls open takes on no more, so that a long outage opens no endless history. */
+/** Limits the calls in flight per process, so that a long outage cannot grow the history without bound. */
 const openOperationsMax = 16;
 
-/** How many actions come about a moment at which something happens, and how close, ms. */
+/** The share of actions that cluster around `momentsMs`, and their distance in ms. */
 const togetherShare = 0.35;
 const beforeMs = 15;
 const behindMs = 15;
 
-/** How often it is looked what sessions were answered, ms. */
+/** The polling interval for session renewals. */
 const lookEveryMs = 200;
 
-/** Ordinals of what is drawn beside the actions. */
+/** The first ordinal for draws other than actions. */
 const hostDraws = 1_000_000;
 
 /**
- * What clients do in one run: drawn by its seed and an ordinal for each action, at instants of true time, by processes
- * that fail, stand still and are replaced. Nothing here waits for anything but its own calls.
+ * The client activity of one run. Each action is drawn from the seed and its ordinal, and scheduled in true time.
+ * Client processes crash, pause and are replaced. An action waits only for its own calls.
  */
 export class Workload {
   readonly hosts: readonly ClientHost[];
@@ -75,7 +75,7 @@ export class Workload {
     this.#world = {
       wire,
       recorder,
-      // As they are when a process starts.
+      // A getter, so that each new process sees the current addresses.
       get addresses() {
         return options.addresses;
       },
@@ -122,14 +122,14 @@ export class Workload {
     this.#timers.add(timer);
   }
 
-  /** No more actions; every host has one process that runs, and its readers keep up. What is open goes on. */
+  /** Stops new actions and heals every host. Calls in flight continue. */
   mend(): void {
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
     for (const host of this.hosts) host.mend();
   }
 
-  /** One acknowledged write, by a client of its own: whether there was one within its time. */
+  /** Writes from a separate client. Returns whether the write was acknowledged in time. */
   async probe(timeoutMs: number = 10_000): Promise<boolean> {
     this.#probes += 1;
     const host = this.#host(`probe${this.#probes}`, this.hosts.length + this.#probes, timeoutMs);
@@ -149,12 +149,12 @@ export class Workload {
     return outcome?.kind === 'ok';
   }
 
-  /** When all is quiet: what each session believes to hold. */
+  /** Records the instances that each session believes it holds, once the cluster has settled. */
   tellHoldings(): void {
     for (const { process } of this.hosts) process.tellHoldings();
   }
 
-  /** Watches of the processes that run whose readers were not given everything up to `revision`, by name. */
+  /** The names of the live watches that have not reached `revision`. */
   behind(revision: number): string[] {
     return this.hosts.flatMap(({ process }) =>
       process.watches
@@ -169,7 +169,7 @@ export class Workload {
     for (const { process } of this.hosts) process.crash();
   }
 
-  /** Some actions come together, so that a fault finds calls under way. */
+  /** Some actions cluster, so that a fault hits calls in flight. */
   #momentOf(draw: Draw): number | undefined {
     const { momentsMs = [] } = this.#options;
     if (momentsMs.length === 0 || !draw.chance(togetherShare)) return undefined;

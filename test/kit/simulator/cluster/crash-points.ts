@@ -1,8 +1,8 @@
 import type { DiskStep } from '../../twins/memory-disk.ts';
 
 /**
- * Moments around durable and visible steps at which a process may die. They are hit from outside, by what a member is
- * given (disk, transport, log, state): src/ knows nothing of them.
+ * Points around durable or visible steps at which a process may crash. They are triggered by the member's injected
+ * disk, transport, log and state, so src/ needs no hooks.
  */
 export const crashPoints = [
   'beforeAppend',
@@ -49,7 +49,7 @@ export type CrashPoint = (typeof crashPoints)[number];
 
 const isSegment = (path: string): boolean => path.endsWith('.seg');
 
-/** What the disk is about to do, as a named moment. `pages`: how many of the file are not synced. */
+/** The crash point before a disk step. `pages` returns the file's number of unsynced pages. */
 export function pointBefore(step: DiskStep, path: string, pages: () => number): CrashPoint | undefined {
   if (isSegment(path)) {
     if (step === 'write') return 'beforeAppend';
@@ -74,7 +74,7 @@ export function pointBefore(step: DiskStep, path: string, pages: () => number): 
   return undefined;
 }
 
-/** What the disk has just done. */
+/** The crash point after a disk step. */
 export function pointAfter(step: DiskStep, path: string): CrashPoint | undefined {
   if (isSegment(path)) {
     if (step === 'sync') return 'afterSyncBeforeAck';

@@ -5,7 +5,7 @@ import { MemoryStateEngine } from '../../twins/memory-state-engine.ts';
 import type { MemoryStateMedium } from '../../twins/memory-state-medium.ts';
 import { type CrashPoint, pointAfter, pointBefore } from './crash-points.ts';
 
-/** A failure of the next step that fits. */
+/** A failure to inject into the next matching step. */
 export interface PlannedFailure {
   readonly step: DiskStep;
   readonly path: RegExp;
@@ -13,7 +13,7 @@ export interface PlannedFailure {
 }
 
 export interface MachineDiskOptions {
-  /** The world's: what the state engine takes its turns by. */
+  /** The world clock, which schedules the state engine. */
   readonly clock: Clock;
   readonly random: Random;
   /** Milliseconds that a sync takes; 0: none. */
@@ -21,7 +21,7 @@ export interface MachineDiskOptions {
   readonly hit: (point: CrashPoint) => void;
 }
 
-/** A data directory with its state: what can be taken out of one machine and put into another. */
+/** A data directory and its state, which can be moved between machines. */
 export interface Directory {
   readonly disk: MemoryDisk;
   readonly engine: MemoryStateEngine;
@@ -29,12 +29,12 @@ export interface Directory {
 
 const fullMarginBytes = 4_096;
 
-/** The disk of one machine over all lives of its member, with what can be wrong with it. */
+/** A machine's disk, with fault injection. It survives process restarts. */
 export class MachineDisk {
   readonly #options: MachineDiskOptions;
   readonly #failures: PlannedFailure[] = [];
   #directory: Directory;
-  /** Of the process that runs; what a dead one asked for never comes back. */
+  /** The clock of the current process. The I/O of a dead process never completes. */
   processClock: Clock | undefined;
   /** On top of `syncMs`, at every sync, ms. */
   slowMs = 0;
@@ -59,7 +59,7 @@ export class MachineDisk {
   /** The process has ended; `power`: so did the machine, which forgets what was not synced. */
   ended(power: boolean): void {
     const { random } = this.#options;
-    // Now and then nothing survives that was not synced: that is when too early an acknowledgement is worth least.
+    // Sometimes lose all unsynced data, which best exposes a premature acknowledgement.
     const lost = power && random.below('crash-how', 4) === 0 ? keepNothing : randomCrash(random);
     const disk = power ? this.disk.crash(lost) : this.disk.kill();
     const engine = power ? this.engine.restarted(disk, random) : this.engine.restarted(disk);
@@ -72,14 +72,14 @@ export class MachineDisk {
     return { disk, engine: this.engine.restarted(disk) };
   }
 
-  /** Puts another directory in the place of the present one, which is returned. Only while no process uses either. */
+  /** Swaps in another directory and returns the old one. No process may be using either. */
   replace(directory: Directory | undefined): Directory {
     const before = this.#directory;
     this.#directory = directory === undefined ? this.#empty() : this.#adopt(directory);
     return before;
   }
 
-  /** Lets `damage` change what is there; it is told what it was before. Only while no process uses it. */
+  /** Lets `damage` corrupt the directory, and passes it the original. No process may be using it. */
   async damaged(damage: (before: Directory) => Promise<string | undefined>): Promise<string | undefined> {
     return damage(this.copy());
   }
@@ -96,7 +96,7 @@ export class MachineDisk {
     return this.#failures.length;
   }
 
-  /** No room any more but for a page: what is made anew fails. */
+  /** Fills the disk except for one page, so that new files fail. */
   async fill(): Promise<void> {
     const used = Number.MAX_SAFE_INTEGER - (await this.#freeWithoutBound());
     this.capacityBytes = used + fullMarginBytes;

@@ -17,16 +17,16 @@ import { isMembershipEntry } from '../checkers/membership-entry.ts';
 import type { SimEvent } from '../types.ts';
 import type { CrashPoint } from './crash-points.ts';
 
-/** What the parts of one life of a member tell. Of a life that is over nothing is heard any more. */
+/** Receives the events of one member process, and ignores them once it has ended. */
 export interface LifeTap {
   readonly member: MemberId;
   readonly life: number;
   readonly isOver: boolean;
-  /** Its state hash is to look other than it is. */
+  /** Whether to report a wrong state hash. */
   readonly isOdd: boolean;
   readonly nowMs: number;
   tell(event: SimEvent): void;
-  /** The life may be over when this returns. */
+  /** The process may be dead when this returns. */
   hit(point: CrashPoint): void;
 }
 
@@ -37,7 +37,7 @@ const pointOfMessage: { readonly [Kind in Message['kind']]?: CrashPoint } = {
   'vote-request': 'beforeVoteRequest',
 };
 
-/** The transport, with each message that leaves told. */
+/** A transport that reports each outgoing message. */
 export class ObservedTransport extends MemoryTransport {
   readonly #tap: LifeTap;
 
@@ -53,7 +53,7 @@ export class ObservedTransport extends MemoryTransport {
       if (point !== undefined) tap.hit(point);
       if (message.kind !== 'append' || message.entries.length === 0) continue;
       tap.hit('beforeEntriesSend');
-      // Its own log has it since this very turn.
+      // The sender appended the entry to its own log in this turn.
       if (message.entries.some(({ data }) => isMembershipEntry(data))) tap.hit('afterConfAppend');
     }
     if (tap.isOver) return false;
@@ -63,7 +63,7 @@ export class ObservedTransport extends MemoryTransport {
   }
 }
 
-/** The state machine, with each entry that it applies told. */
+/** A state machine that reports each applied entry. */
 export class ObservedState extends RegistryState {
   readonly #tap: LifeTap;
   #isHonest = false;
@@ -102,7 +102,7 @@ export class ObservedState extends RegistryState {
     return loaded;
   }
 
-  /** Only when it is used: whoever has loaded it may find that it is damaged, and throw it away. */
+  /** Reports a load only on first use, because the loader may find the state corrupt and discard it. */
   #tellLoaded(): void {
     const loaded = this.#loaded;
     if (loaded === undefined) return;
@@ -122,7 +122,7 @@ export class ObservedState extends RegistryState {
     return this.#honestly(() => super.freeze());
   }
 
-  /** What is stored and loaded is right: only what is said of it is not. */
+  /** Runs `work` with the true hash. Only reported hashes are falsified, not stored or loaded ones. */
   #honestly<T>(work: () => T): T {
     this.#isHonest = true;
     try {
@@ -138,7 +138,7 @@ export class ObservedState extends RegistryState {
   }
 }
 
-/** The durable parts, with what is found at a start told. */
+/** Wraps the storage to report what is recovered at startup. */
 export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaStorage {
   const { member, life } = tap;
   let found: Awaited<ReturnType<ReplicaStorage['openLog']>> | undefined;
@@ -169,7 +169,7 @@ export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaSt
   };
 }
 
-/** Tells of every turn of the consensus side, on its own thread, and marks its moments. */
+/** Reports each turn of the consensus side, on its own thread, and triggers its crash points. */
 export function observeConsensus(port: ConsensusPort, tap: LifeTap): ConsensusPort {
   const asked = new Map<string, number>();
   const attach = port.attach.bind(port);
@@ -226,7 +226,7 @@ function tellTurn(turn: ConsensusTurn, tap: LifeTap, asked: Map<string, number>)
   for (const { boot, counter } of turn.voidedReads) asked.delete(`${boot} ${counter}`);
 }
 
-/** The use cases, with each batch that goes to a watcher marked. */
+/** Wraps the registry to trigger a crash point for each watch batch. */
 export function watchedRegistry(registry: RegistryApi, tap: LifeTap): RegistryApi {
   const openWatch = registry.openWatch.bind(registry);
   registry.openWatch = (sink: WatchSink, caller: Caller) =>

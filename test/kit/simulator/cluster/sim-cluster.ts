@@ -17,40 +17,40 @@ import { MachineDisk } from './machine-disk.ts';
 import { Life, type MemberSetup, type ServedMember } from './sim-member.ts';
 import { SyncedDisk } from './synced-disk.ts';
 
-/** What of a member stands still: with one thread it is always both. */
+/** The side of a member to pause. With one thread it is always both. */
 export type Side = 'both' | 'serving' | 'consensus';
 
-/** One machine and the member on it: what outlasts the lives of its process. */
+/** A machine and its member: the state that survives process restarts. */
 export interface SimMember {
   readonly id: string;
-  /** It came later, by joining: as a learner that waits to be promoted, or to vote as soon as it can. */
+  /** Whether it joined later: as a learner that awaits promotion, or to vote as soon as it can. */
   readonly joins: 'no' | 'learner' | 'voter';
   readonly machine: MachineClock;
   readonly disk: MachineDisk;
   life: Life | undefined;
-  /** Of the build that is installed: its next life runs it. */
+  /** The feature levels of the installed build, which its next process runs. */
   levels: LevelRange;
   lives: number;
-  /** What its disk was made to suffer: a start may fail for it, and only then. Empty: nothing. */
+  /** The faults injected into its disk. Only these may make a start fail. */
   readonly suffered: Set<string>;
   /** Its directory is another's, an old one, or empty. */
   foreign: boolean;
-  /** It has once come so far that its cluster was formed. */
+  /** Whether it has ever completed the bootstrap. */
   formed: boolean;
-  /** It has begun to run on the directory that it has now: whatever is wrong with that, it is its own. */
+  /** Whether it has run on its current directory, which then counts as its own even if corrupt. */
   ranOn: boolean;
-  /** Its log or state is lost: until the others have given it back, it cannot help them. */
+  /** It has lost its log or state, and cannot help the others until they have repaired it. */
   repairing: boolean;
-  /** It must not be started by itself. */
+  /** Suppresses automatic restarts. */
   held: boolean;
-  /** When a side of it stood still, by the world's clock; the last one may last. */
+  /** The pauses of either side, in world time. The last one may be ongoing. */
   readonly pauses: { readonly fromMs: number; toMs: number }[];
 }
 
 export interface SimClusterOptions {
-  /** Of the members that form the cluster. */
+  /** The ids of the initial members. */
   readonly ids: readonly string[];
-  /** They begin with the version before this one, and are exchanged when they are restarted in order. */
+  /** Members start on the previous version, and are upgraded at a graceful restart. */
   readonly beginsOlder: boolean;
   /** The highest feature level of that version. Default: 1. */
   readonly olderLevel?: number;
@@ -60,16 +60,15 @@ export interface SimClusterOptions {
   readonly tell: (event: SimEvent) => void;
   /** A member's process ended by itself. */
   readonly onEnded: (member: SimMember, error: unknown) => void;
-  /** A life has its parts, and clients may call them. */
+  /** A process is ready to serve clients. */
   readonly onServing: (member: SimMember, life: Life, services: ServedMember) => void;
-  /** It is to end in order: resolves when its clients have left. */
+  /** A graceful shutdown begins. Resolves when the clients have left. */
   readonly onStopping: (member: SimMember, graceMs: number) => Promise<void>;
   /** Its process is gone. */
   readonly onDown: (member: SimMember) => void;
   readonly syncMs: () => number;
   /** Milliseconds after which a process that is down is started again. */
   readonly restartAfterMs: () => number;
-  /** What is known of who belongs to the cluster. */
   readonly memberships: KnownMemberships;
 }
 
@@ -82,21 +81,21 @@ interface ArmedPoint {
   readonly fire: (life: Life) => void;
 }
 
-/** A whole cluster on machines of its own world. Nothing in it moves but by the world's clock. */
+/** A cluster on simulated machines, driven only by the world clock. */
 export class SimCluster {
   readonly links: Links;
   readonly network: MemoryNetwork;
-  /** What members check. */
+  /** The targets of health checks. */
   readonly targets = new Targets();
   readonly #options: SimClusterOptions;
   readonly #olderLevels: LevelRange;
-  /** Also those whose machines are gone. */
+  /** Includes retired members. */
   readonly #all: SimMember[] = [];
   #members: readonly SimMember[] = [];
   #armed: ArmedPoint[] = [];
-  /** Whom operators have ordered to be taken out, and have not given up on. */
+  /** Members that an operator is still trying to remove. */
   readonly leaving = new Set<string>();
-  /** Names that lead to other hosts than they should, by who dials. */
+  /** Names that resolve to the wrong host, by dialing member. */
   readonly redirects = new Map<string, string>();
   /** How often each point was passed. */
   readonly passed = new Map<CrashPoint, number>();
@@ -116,7 +115,7 @@ export class SimCluster {
     for (const id of options.ids) this.#add(id, 'no');
   }
 
-  /** The longest that a member draws. */
+  /** The longest randomized election timeout. */
   get electionTimeoutMs(): number {
     return this.#options.setup.times.electionTimeoutMs;
   }
@@ -125,7 +124,7 @@ export class SimCluster {
     return this.#options.world;
   }
 
-  /** Those that have a machine. */
+  /** The members that are not retired. */
   get members(): readonly SimMember[] {
     return this.#members;
   }
@@ -134,12 +133,12 @@ export class SimCluster {
     return this.#members.map(({ id }) => id);
   }
 
-  /** Of the members that formed the cluster: the ones that clients know from the beginning. */
+  /** The ids of the initial members, which clients know from the start. */
   get firstIds(): readonly string[] {
     return this.#options.ids;
   }
 
-  /** Also one whose machine is gone. */
+  /** Also finds retired members. */
   member(id: string): SimMember {
     return must(
       this.#all.find((one) => one.id === id),
@@ -147,23 +146,22 @@ export class SimCluster {
     );
   }
 
-  /** As the newest committed entry says it. */
+  /** The newest committed membership. */
   get membership(): LoggedMembership {
     return this.#options.memberships.newest.membership;
   }
 
-  /** As the last entry of any log says it, which may never be committed. */
+  /** The newest membership in any log. It may never be committed. */
   get latestMembership(): LoggedMembership {
     return this.#options.memberships.latest.membership;
   }
 
-  /** They have votes that count. */
   get voters(): readonly SimMember[] {
     const { voters, outgoing } = this.membership;
     return this.#members.filter(({ id }) => voters.includes(id) || outgoing.includes(id));
   }
 
-  /** Of each membership by which a member may count now, committed or not: ids of those that have votes. */
+  /** The voter ids of each membership that may define a quorum now, committed or not. */
   get countedVoters(): readonly (readonly string[])[] {
     return this.#options.memberships.current.map(({ membership: { voters, outgoing } }) => [
       ...new Set([...voters, ...outgoing]),
@@ -179,7 +177,7 @@ export class SimCluster {
     return Math.min(...groups.map(({ length }) => length).filter((length) => length > 0));
   }
 
-  /** They belong to the cluster, by what is committed. */
+  /** The members in the committed membership. */
   get belonging(): readonly SimMember[] {
     const { voters, outgoing, learners } = this.membership;
     return this.#members.filter(({ id }) => [...voters, ...outgoing, ...learners].includes(id));
@@ -189,10 +187,10 @@ export class SimCluster {
     return this.membership.removed.includes(member.id);
   }
 
-  /** A new machine with an empty disk, and a process on it that asks to be taken in. */
+  /** Adds a machine with an empty disk, whose process requests to join. */
   join(as: 'learner' | 'voter'): SimMember {
     const member = this.#add(String.fromCharCode('a'.charCodeAt(0) + this.#all.length), as);
-    // What goes to a member that stands still lies in its sockets, whoever sends it.
+    // Messages to a paused member wait in its sockets, including those of the new one.
     for (const other of this.members) {
       if (other.life?.consensusClock.isFrozen === true) this.links.cut(member.id, other.id, 'frozen');
     }
@@ -211,7 +209,7 @@ export class SimCluster {
     return this.members.filter(({ life }) => life !== undefined);
   }
 
-  /** Runs, and no side of it stands still. */
+  /** The members that are running, with neither side paused. */
   get awake(): readonly SimMember[] {
     return this.members.filter(({ life }) => life?.isAwake === true);
   }
@@ -226,7 +224,7 @@ export class SimCluster {
     return found?.member;
   }
 
-  /** A random member that answers, of those that this host reaches; undefined: there is none. */
+  /** A random serving member that this host can reach, if any. */
   anyServing(from: string): SimMember | undefined {
     const found = this.awake.filter(({ id, life }) => {
       return life?.replica?.phase === 'serving' && id !== from && !this.links.isCut(from, id);
@@ -234,25 +232,25 @@ export class SimCluster {
     return found[this.#options.random.below('who is asked', Math.max(1, found.length))];
   }
 
-  /** What the present life of a member has synced; undefined where its directory is not its own. */
+  /** The synced disk of a member's current process. Undefined if it runs on a wrong directory. */
   syncedDisk(id: string): SyncedDisk | undefined {
     const { disk, foreign } = this.member(id);
     return foreign ? undefined : new SyncedDisk(disk.disk);
   }
 
-  /** It stands at the head of the newest term, and goes on. */
+  /** Whether the member is the active leader of the newest term. */
   leads(member: SimMember): boolean {
     return this.leader === member && member.life?.isAwake === true;
   }
 
-  /** The keys of configuration and their versions, as a member has them when all have the same. */
+  /** The configuration keys and their versions, once all members agree. */
   settings(): ReadonlyMap<string, number> {
     const state = must(this.belonging[0]?.life?.replica, 'a member at the end').state;
     const keys = [...configKeysIn(state.table(configTableName), 'default', '', '')];
     return new Map(keys.map(({ key, version }) => [key, version]));
   }
 
-  /** How each member stands, for a person. */
+  /** A readable status of each member. */
   describe(): string {
     const texts = this.members.map(({ id, life }) => {
       const status = life?.replica?.status();
@@ -291,7 +289,7 @@ export class SimCluster {
           if (event.event.kind === 'state-lost' || event.event.kind === 'fenced') member.repairing = true;
           if (event.event.kind === 'state-restored') member.repairing = false;
         }
-        // What is found in a directory that is not its own says nothing of it.
+        // Data from a wrong directory says nothing about this member.
         if (!member.foreign || (event.kind !== 'recovered' && event.kind !== 'loaded')) tell(event);
       },
       hit: (which, point) => this.#hit(which, point),
@@ -304,13 +302,10 @@ export class SimCluster {
     });
   }
 
-  /**
-   * Another cluster of one member with this name, on a host of its own, that knows nothing of this one. Returns its
-   * end; nobody is told of it.
-   */
+  /** Starts an unrelated one-member cluster on its own host, unseen by observers. Returns a function that stops it. */
   startForeign(id: string, host: string): () => void {
     const { setup, world, syncMs } = this.#options;
-    // Of its own: what it draws moves nothing in this cluster.
+    // A separate random source, so that its draws do not affect this cluster.
     const random = new SeededRandom(this.#options.random.below('foreign', 2 ** 32));
     const disk = new MachineDisk({ clock: world, random, syncMs, hit: () => undefined });
     const life = new Life({
@@ -334,7 +329,7 @@ export class SimCluster {
     return () => life.end();
   }
 
-  /** Ends the process without a word. `power`: the machine too, so that what was not synced is lost or not. */
+  /** Kills the process. With `power`, the machine loses power too, so unsynced data may be lost. */
   kill(member: SimMember, power: boolean, restart: boolean = true): void {
     const { life } = member;
     if (life === undefined) return;
@@ -342,7 +337,7 @@ export class SimCluster {
     if (restart) this.restartLater(member);
   }
 
-  /** An orderly end; resolves when the process is gone. */
+  /** Shuts down gracefully; resolves when the process is gone. */
   async stop(member: SimMember): Promise<void> {
     const { life } = member;
     if (life === undefined) return;
@@ -352,13 +347,13 @@ export class SimCluster {
       await this.#options.onStopping(member, stopGraceMs);
       await life.replica?.stop(stopGraceMs);
     } catch (error) {
-      // A disk that does not answer is no fault of the member.
+      // A failing disk is not a bug in the member.
       if (!(error instanceof StorageError)) throw error;
     }
     if (member.life === life) this.#down(member, life, 'stop', '');
   }
 
-  /** Where members began older: the newer version is installed for the next start, or with `back` the older again. */
+  /** In upgrade runs, installs the newer version for the next start, or the older one with `back`. */
   exchangeVersion(member: SimMember, back = false): void {
     if (!this.#options.beginsOlder) return;
     const isBack =
@@ -381,7 +376,7 @@ export class SimCluster {
     if (side !== 'consensus') life.clock.freeze();
     if (side === 'serving' && life.clock !== life.consensusClock) return true;
     life.consensusClock.freeze();
-    // What comes for it lies in its sockets.
+    // Incoming messages wait in its sockets.
     for (const other of this.#peerHosts(member)) this.links.cut(other, member.id, 'frozen');
     return true;
   }
@@ -395,14 +390,14 @@ export class SimCluster {
     life?.clock.thaw();
   }
 
-  /** How long and how often a member stood still within these moments. */
+  /** The total length and number of a member's pauses in this interval. */
   pausesOf(id: string, fromMs: number, toMs: number): { readonly ms: number; readonly count: number } {
     const within = this.member(id).pauses.filter((pause) => pause.fromMs < toMs && pause.toMs > fromMs);
     const lengths = within.map((pause) => Math.min(toMs, pause.toMs) - Math.max(fromMs, pause.fromMs));
     return { ms: lengths.reduce((sum, ms) => sum + ms, 0), count: within.length };
   }
 
-  /** The next time, or a later one, that the member passes this point, `fire` is called in the midst of it. */
+  /** Calls `fire` synchronously when the member passes this crash point, the next time or a later one. */
   arm(member: SimMember, point: CrashPoint, hits: number, fire: (life: Life) => void): () => boolean {
     const armed: ArmedPoint = { member: member.id, point, hitsLeft: hits, fire };
     this.#armed.push(armed);

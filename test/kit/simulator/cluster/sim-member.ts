@@ -39,19 +39,18 @@ export interface MemberSetup {
   readonly twoThreads: boolean;
 }
 
-/** What the front ends of a life call. */
+/** The services that a process's front ends call. */
 export type ServedMember = Omit<MemberServices, 'registry'> & { readonly registry: RegistryApi };
 
-/** What a life is given. */
 export interface LifeOptions {
   readonly id: string;
   readonly host: string;
   readonly number: number;
   readonly setup: MemberSetup;
-  /** Of the build that runs. */
+  /** The feature levels of the running build. */
   readonly levels: LevelRange;
   readonly initialMembers: readonly InitialMember[];
-  /** Of one that joins a cluster that runs. */
+  /** Set for a member that joins a running cluster. */
   readonly join?: JoinOptions;
   readonly machine: MachineClock;
   readonly disk: MachineDisk;
@@ -60,12 +59,12 @@ export interface LifeOptions {
   readonly random: Random;
   readonly tell: (event: SimEvent) => void;
   readonly hit: (life: Life, point: CrashPoint) => void;
-  /** It cannot go on: its process ends. */
+  /** A fatal error ends the process. */
   readonly onFatal: (life: Life, error: unknown) => void;
   readonly onServing: (life: Life, services: ServedMember) => void;
 }
 
-/** One life of one member's process: the parts that `server` composes, on the twins of disk, network and clock. */
+/** One member process, from start to exit: the server's components on a fake disk, network and clock. */
 export class Life implements LifeTap {
   readonly member: string;
   readonly life: number;
@@ -102,7 +101,7 @@ export class Life implements LifeTap {
     return this.#services;
   }
 
-  /** Neither side stands still. */
+  /** Neither side is paused. */
   get isAwake(): boolean {
     return !this.clock.isFrozen && !this.consensusClock.isFrozen;
   }
@@ -115,7 +114,6 @@ export class Life implements LifeTap {
     if (!this.#over) this.#options.hit(this, point);
   }
 
-  /** It cannot go on. */
   fatal(error: unknown): void {
     if (!this.#over) this.#options.onFatal(this, error);
   }
@@ -163,7 +161,7 @@ export class Life implements LifeTap {
     replica.start().catch(fatal);
   }
 
-  /** It ends without a word, at once. */
+  /** Ends the process immediately, without cleanup. */
   end(): void {
     this.#over = true;
     this.clock.end();

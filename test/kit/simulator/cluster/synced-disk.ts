@@ -6,8 +6,8 @@ import type { HardStateRecord } from '../../../../src/core/storage/log/hard-stat
 import { segmentPath } from '../../../../src/core/storage/log/segment.ts';
 
 /**
- * What a member would find if it lost power now and nothing un-synced survived. It goes along with the log of one life:
- * each page is read once.
+ * The data that would survive if the member lost power and all unsynced writes now. It follows the log of one process
+ * incrementally, reading each page once.
  */
 export class SyncedDisk {
   readonly #disk: MemoryDisk;
@@ -17,7 +17,7 @@ export class SyncedDisk {
   #sequence = 0;
   #lastIndex = 0;
 
-  /** @param disk As this life uses it. */
+  /** @param disk The disk of the current process. */
   constructor(disk: MemoryDisk) {
     this.#disk = disk;
   }
@@ -33,7 +33,7 @@ export class SyncedDisk {
     return this.#lastIndex;
   }
 
-  /** Where the log ends; undefined while a write of it is under way, which may supersede entries and yet survive. */
+  /** Where the log ends; undefined while a write of it is in flight, which may supersede entries and yet survive. */
   settledEnd(): number | undefined {
     this.hasEntry(Number.POSITIVE_INFINITY);
     if (this.#segment === 0) return undefined;
@@ -49,12 +49,12 @@ export class SyncedDisk {
     return content === undefined ? undefined : hardStateIn(content);
   }
 
-  /** A log that was restarted behind a snapshot goes on elsewhere. */
+  /** A log that was restarted after a snapshot continues in another segment. */
   #readAnew(): void {
     const content = this.#contentOf(markPath);
     if (content === undefined || content.byteLength === 0) return;
     const { base, firstSegment, firstSequence } = decodeMark(content);
-    // A mark that only drops a prefix names a segment that was read before.
+    // A checkpoint that only drops a prefix names a segment that was read before.
     if (firstSegment <= this.#segment) return;
     this.#sequence = firstSequence;
     this.#lastIndex = base.index;

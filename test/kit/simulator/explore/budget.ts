@@ -1,13 +1,13 @@
 /**
- * How often each kind of move may still be made: what makes a search end. Delivery in any order, loss (a message that
- * is never delivered) and slow disks have no bound.
+ * The remaining number of moves of each kind, which makes a search finite. Reordering, message loss and slow disks are
+ * unlimited.
  */
 export interface Budget {
-  /** A member that does not lead hears nothing until it campaigns. */
+  /** A non-leader times out and campaigns. */
   readonly campaigns: number;
   /** A follower hears nothing until it would vote for another. */
   readonly doubts: number;
-  /** A leader sends heartbeats; two without an answer and it steps down. */
+  /** A leader sends heartbeats. It steps down after two without a response. */
   readonly beats: number;
   /** A message is delivered and stays on the wire. */
   readonly repeats: number;
@@ -27,7 +27,7 @@ export interface Budget {
 
 export type BudgetName = keyof Budget;
 
-/** Place and width in bits of each count in the packed number. */
+/** The bit offset and width of each count in the packed number. */
 const fields: Readonly<Record<BudgetName, readonly [number, number]>> = {
   campaigns: [0, 4],
   doubts: [4, 3],
@@ -60,7 +60,7 @@ export const noBudget: Budget = {
   suspicions: 0,
 };
 
-/** All counts in one number of 30 bits. Throws on a count that has no room. */
+/** Packs all counts into 30 bits. Throws if a count does not fit. */
 export function packed(budget: Budget): number {
   let all = 0;
   for (const name of names) {
@@ -77,12 +77,12 @@ export function leftOf(all: number, name: BudgetName): number {
   return (all >> shift) & (2 ** bits - 1);
 }
 
-/** One less; only where there is one. */
+/** Decrements a count, which must be positive. */
 export function spent(all: number, name: BudgetName): number {
   return all - (1 << fields[name][0]);
 }
 
-/** `campaigns=2 beats=1`, only what is not zero. */
+/** Formats the nonzero counts, as in `campaigns=2 beats=1`. */
 export function budgetText(budget: Budget): string {
   return names
     .filter((name) => budget[name] > 0)
@@ -90,7 +90,7 @@ export function budgetText(budget: Budget): string {
     .join(' ');
 }
 
-/** Reads budgetText() over what is given. Throws on a name that is none. */
+/** Parses the output of budgetText(), with `over` as defaults. Throws on an unknown name. */
 export function readBudget(text: string, over: Budget): Budget {
   const counts: Record<BudgetName, number> = { ...over };
   for (const word of text.split(/[\s,]+/).filter((some) => some !== '')) {

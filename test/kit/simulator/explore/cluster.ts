@@ -19,20 +19,20 @@ const noOutput: Output = { messages: [], asked: [], confirmed: [], voided: [], a
 
 export const memberNames = ['a', 'b', 'c', 'd', 'e'] as const;
 
-/** What a move came to. `breach` names the invariant and what broke it. */
+/** The result of a move. `breach` names the violated invariant and the cause. */
 export interface Step {
   readonly output: Output;
   readonly breach?: string;
 }
 
-/** Members, wire and judge, changed in place by one move after the other. For scripts, walks and replays. */
+/** A mutable cluster with its network and invariant checks, for scripts, walks and replays. */
 export class Cluster {
   readonly ids: readonly MemberId[];
   readonly hosts: readonly Host[];
   /** Sent and not delivered, oldest first. */
   wire: Message[] = [];
   ghost: Ghost = noGhost;
-  /** As they are after the last move. */
+  /** The members' views after the last move. */
   readonly views: View[];
 
   constructor(Core: typeof RaftCore, members: number) {
@@ -91,14 +91,14 @@ export class Cluster {
   }
 }
 
-/** The core refuses to go on: one of its own assertions holds no longer. */
+/** Describes an assertion failure in the core. */
 export function coreStopped(id: MemberId, error: unknown): string {
   return `${id} stopped itself: ${error instanceof Error ? error.message : String(error)}`;
 }
 
 const keys = new WeakMap<Message, string>();
 
-/** Equal for messages that say the same. Entries are told by their hashes. */
+/** A key that is equal for equal messages. Entries are compared by hash. */
 export function messageKey(message: Message): string {
   let key = keys.get(message);
   if (key === undefined) {

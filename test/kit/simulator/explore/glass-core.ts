@@ -5,10 +5,9 @@ import { pathToFileURL } from 'node:url';
 import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 
 /**
- * The core as the explorer needs it: the very source of src/core/raft, in a copy in which private names are spelled
- * `_name` instead of `#name`. So a core can be copied and compared in full, a field that is added later included, and
- * src/ needs no view for debugging. That the copy behaves as the original does is not believed: paths found with it are
- * replayed on the untouched core and compared.
+ * A copy of src/core/raft in which `#name` is rewritten to `_name`. The explorer can then clone and compare a whole
+ * core, including future fields, without debug accessors in src/. To verify the copy, paths found with it are replayed
+ * on the unmodified core.
  */
 export interface Glass {
   readonly Core: typeof RaftCore;
@@ -45,17 +44,17 @@ function openFolder(from: string, to: string): void {
   }
 }
 
-/** A private name is `#` before a letter; a word like that in a comment or message is changed as well, to no harm. */
+/** Rewrites every `#` before a letter. Matches in comments and messages are harmless. */
 function opened(source: string): string {
   return source.replaceAll(/#([A-Za-z])/g, '_$1');
 }
 
-/** What is never changed after it was made, and hence shared between a core and its copies. */
+/** Whether a value is immutable, so that a core and its copies can share it. */
 function isShared(value: object): boolean {
   return value instanceof Uint8Array || 'data' in value || 'fromBoot' in value || 'voters' in value;
 }
 
-/** A copy of a core (or of any part) that has nothing in common with it but what is never changed. */
+/** Deep-copies a core or a part of it, sharing only immutable values. */
 export function copyOf<T>(value: T): T {
   return copied(value) as T;
 }
@@ -73,9 +72,8 @@ function copied(value: unknown): unknown {
 }
 
 /**
- * Text of everything in a core that its future depends on; equal for two cores only if the same calls will make both
- * do the same. Counters of which only differences matter are given as differences, so that two ways to the same place
- * meet: ticks, sequence numbers of persist steps, versions of the hard state.
+ * Serializes all state that affects a core's future: cores with equal fingerprints behave identically. Ticks, persist
+ * sequence numbers and hard state versions are relative, so that different paths to one state converge.
  */
 export function fingerprintOf(core: RaftCore): string {
   const state = (core as unknown as { readonly _core: GlassState })._core;
@@ -104,7 +102,7 @@ interface Zeros {
   readonly sequence: number;
 }
 
-/** Ages above this are all alike: electionTicksMin, the only age that the core compares with, is not larger. */
+/** Higher ages are equivalent: the core compares ages only with electionTicksMin, which is no larger. */
 const ageMaxTicks = 2;
 
 function put(out: string[], name: string, value: unknown, zeros: Zeros): void {
@@ -136,7 +134,7 @@ function membershipName(membership: object): string {
 function putFields(out: string[], fields: Record<string, unknown>, zeros: Zeros): void {
   out.push('{');
   for (const name in fields) {
-    // Settings never change; drops are counted and not looked at; how many ticks have passed is told by the ages.
+    // Settings are constant, drop counters are never read, and the ages already capture the ticks.
     if (name === 'config' || name === 'drops' || name === 'ticks' || name === 'quorum') continue;
     put(out, name, fields[name], zeros);
   }
@@ -145,7 +143,7 @@ function putFields(out: string[], fields: Record<string, unknown>, zeros: Zeros)
 
 function putMap(out: string[], name: string, map: ReadonlyMap<unknown, unknown>, zeros: Zeros): void {
   let pairs = [...map];
-  // Who answered first is of no account; elsewhere the order may be the order of sending.
+  // Response order is irrelevant. In other maps, the order may determine the send order.
   if (name === '_answers' || name === '_boots') pairs = pairs.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
   out.push('<');
   for (const [key, held] of pairs) {

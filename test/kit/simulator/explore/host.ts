@@ -20,14 +20,14 @@ import type { MembershipChange } from '../../../../src/core/raft/membership-plan
 import { recordOf } from '../../twins/memberships.ts';
 import { copyOf } from './glass-core.ts';
 
-/** What may happen to one member. Everything else that a host does follows at once. */
+/** An input to one member. The host's other work follows immediately. */
 export type Input =
   | { readonly kind: 'deliver'; readonly message: Message }
   /** Time passes here and nothing is heard. */
   | { readonly kind: 'ticks'; readonly count: number }
-  /** The oldest write under way is on disk, and reported. */
+  /** The oldest pending write reaches the disk and is reported. */
   | { readonly kind: 'persist' }
-  /** Crash and restart; of the writes under way the first `written` are on disk all the same. */
+  /** Crash and restart. The first `written` pending writes survive. */
   | { readonly kind: 'crash'; readonly written: number }
   | { readonly kind: 'propose'; readonly label: number }
   | { readonly kind: 'read' }
@@ -36,7 +36,7 @@ export type Input =
   | { readonly kind: 'unreachable'; readonly peer: MemberId }
   /** The host streams the snapshot that the core wanted for the peer. */
   | { readonly kind: 'snapshot'; readonly peer: MemberId }
-  /** The process stood still for long. */
+  /** The process was paused for a long time. */
   | { readonly kind: 'stall' }
   /** The operator wants change number `number` of changeMenu(). */
   | { readonly kind: 'change'; readonly number: number }
@@ -44,7 +44,7 @@ export type Input =
   /** The port of the leader was found closed. */
   | { readonly kind: 'suspect' };
 
-/** What became visible outside of the member. */
+/** The externally visible effects of an input. */
 export interface Output {
   readonly messages: readonly Message[];
   readonly asked: readonly ReadContext[];
@@ -53,7 +53,7 @@ export interface Output {
   readonly applied: readonly Entry[];
 }
 
-/** What is on the disk of one member. Replaced, never changed. */
+/** The contents of a member's disk. Immutable. */
 export interface Disk {
   readonly hardState: HardState;
   readonly base: LogBase;
@@ -73,7 +73,7 @@ const emptyDisk: Disk = {
   boot: 0,
 };
 
-/** All timeouts are alike: what happens first is a move, not a draw. */
+/** All timeouts are equal, so that moves, not random draws, decide which fires first. */
 const evenTimeouts: Random = {
   below: (_name, limitExclusive) => limitExclusive - 1,
   bytes: (_name, length) => new Uint8Array(length),
@@ -157,12 +157,12 @@ export class Host {
     this.wanted = from.wanted;
   }
 
-  /** A copy that goes its own way. Only for cores that can be copied (glass-core.ts). */
+  /** Returns an independent copy. Requires an inspectable core. */
   copy(): Host {
     return new Host(this.#Core, this.id, [], this);
   }
 
-  /** Makes it happen, and then whatever the core has ready. */
+  /** Applies the input, then processes everything that the core has ready. */
   take(input: Input): Output {
     const asked: ReadContext[] = [];
     const sent: Message[] = [];
@@ -199,7 +199,7 @@ export class Host {
         this.core.restartRounds();
         break;
       case 'change':
-        // Forced: that a learner lags must harm nobody but the availability.
+        // Forced, because a lagging learner may harm only availability.
         this.core.proposeMembershipChange(changeMenu(this.#everybody)[input.number] ?? [], { force: true });
         break;
       case 'transfer':
@@ -251,7 +251,7 @@ export class Host {
     return context;
   }
 
-  /** As far as state and log are on disk, as a host that has flushed everything would. */
+  /** Compacts as far as state and log are on disk, like a host that has flushed everything. */
   #compact(): void {
     const index = Math.min(this.appliedIndex, this.core.durableIndex);
     if (index <= this.disk.base.index || this.unwritten.length > 0) return;
@@ -276,7 +276,7 @@ export class Host {
     if (role !== 'leader' || prefix === undefined) return [];
     const snapshot = { index: this.appliedIndex, term: prefix.term, hash: prefix.hash };
     const head = { from: this.id, to: peer, fromBoot: boot, toBoot: peerBoots[peer] ?? 0, term };
-    // Streamed and synced there; that the other core has yet to hear of it is what may be late or lost.
+    // The peer has received and synced the snapshot. The notification to its core may still be late or lost.
     this.core.reportSnapshot(peer, { ok: true, index: snapshot.index });
     const membership = must(this.core.membershipAt(snapshot.index), `membership at ${snapshot.index}`);
     return [{ kind: 'snapshot', ...head, snapshot, membership }];
@@ -314,7 +314,7 @@ export class Host {
   }
 }
 
-/** The disk after one step is on it, whole. */
+/** The disk after one complete persist step. */
 function written(disk: Disk, step: Persist): Disk {
   const base = step.snapshot ?? disk.base;
   const membership = step.snapshotMembership ?? disk.membership;

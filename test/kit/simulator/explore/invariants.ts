@@ -4,9 +4,9 @@ import { hashAt, lastOf, termAt } from './view.ts';
 import type { Run, View } from './view.ts';
 
 /**
- * What one move at one member broke of the promises that can be judged there alone: nothing goes back (I6), indexes in
- * order (I7), a leader changes nothing in its log (I2) and commits by counting only what is of its term (I9), nothing
- * is sent that a crash could take back (I8). Undefined where nothing was broken.
+ * Returns the local invariant that a move violated, if any: state is monotonic (I6), indexes are ordered (I7), a leader
+ * only appends (I2) and counts replicas only for entries of its term (I9), and nothing is sent that a crash could undo
+ * (I8).
  */
 export function localBreach(before: View, after: View, output: Output): string | undefined {
   return (
@@ -85,15 +85,15 @@ function messageBreach(after: View, message: Message): string | undefined {
   return undefined;
 }
 
-/** What has to be remembered of the past to judge the present. Replaced, never changed. */
+/** Ghost state: the history that the invariants need. Immutable. */
 export interface Ghost {
   /** Who led each term. */
   readonly leaders: ReadonlyMap<number, MemberId>;
   /** By index - 1: what was committed there, and by the leader of which term. */
   readonly commits: readonly { readonly hash: number; readonly term: number }[];
-  /** Who decides by the newest committed membership; empty before anything is committed. */
+  /** The voters of the newest committed membership. Empty before the first commit. */
   readonly voters: readonly MemberId[];
-  /** Reads that were asked for and not answered, each with the greatest index that was committed by then. */
+  /** Pending reads, each with the highest commit index at the time of its request. */
   readonly reads: ReadonlyMap<string, number>;
 }
 
@@ -126,7 +126,7 @@ export interface Judgement {
   readonly breach?: string;
 }
 
-/** Judges what can be seen only from all members together, and remembers what later judgements need. */
+/** Checks the cluster-wide invariants and updates the ghost state. */
 export function judge(ghost: Ghost, change: Change): Judgement {
   const { before, after, output, views } = change;
   let next = ghost;
@@ -141,7 +141,7 @@ export function judge(ghost: Ghost, change: Change): Judgement {
   next = judged.ghost;
   const diskChanged = !isSame(before.disk, after.disk);
   const breach =
-    // What a move leaves as it was needs no second look.
+    // Unchanged logs need no new check.
     (diskChanged || !isSame(before.log, after.log) ? matchingBreach(after, views) : undefined) ??
     (diskChanged || next.commits.length > known ? durableBreach(next, views) : undefined) ??
     (diskChanged || after.role === 'leader' ? acknowledgedBreach(after, views) : undefined);
@@ -167,7 +167,7 @@ function judgeElection(ghost: Ghost, { id, term, log, hasVote, membership }: Vie
   return { ghost: { ...ghost, leaders: new Map(ghost.leaders).set(term, id) } };
 }
 
-/** One entry for each index that anybody ever held for committed (I5). */
+/** Each index that any member has considered committed has one entry (I5). */
 function judgeCommit(ghost: Ghost, { id, term, log, commit, voters }: View): Judgement {
   const { commits } = ghost;
   const shared = Math.min(commit, commits.length);
@@ -212,7 +212,7 @@ function isSame(left: Run, right: Run): boolean {
   );
 }
 
-/** What is committed lies on the disks of a majority of those that decide now: no minority can lose it. */
+/** Committed entries are on the disks of a majority of the current voters, so no minority can lose them. */
 function durableBreach(ghost: Ghost, views: readonly View[]): string | undefined {
   const index = ghost.commits.length;
   const committed = ghost.commits[index - 1];
@@ -224,7 +224,7 @@ function durableBreach(ghost: Ghost, views: readonly View[]): string | undefined
   return `I10: entry ${index} is committed and on ${deciding.length} of the disks of ${voters.join(', ')}`;
 }
 
-/** What a leader holds for acknowledged by a peer is on the peer's disk, unless a later term has reached that. */
+/** Entries that a leader counts as acknowledged are on the peer's disk, unless the peer has seen a later term. */
 function acknowledgedBreach(after: View, views: readonly View[]): string | undefined {
   for (const leader of views) {
     if (leader.role !== 'leader') continue;
@@ -247,7 +247,7 @@ function judgeReads(ghost: Ghost, { before, after, output }: Change): Judgement 
   if (before.boot !== after.boot) {
     for (const key of reads.keys()) if (key.startsWith(`${after.id}/`)) reads.delete(key);
   }
-  // Committed by this very move is committed no earlier than the question.
+  // Entries that this move commits do not precede the request.
   for (const context of output.asked) reads.set(readKey(context), ghost.commits.length);
   for (const context of output.voided) reads.delete(readKey(context));
   for (const read of output.confirmed) {

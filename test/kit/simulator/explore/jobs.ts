@@ -43,13 +43,13 @@ export interface FoundBreach {
 export interface JobHost {
   readonly nowMs: () => number;
   readonly progress: (line: string) => void;
-  /** The job ends, with what was done, once this time is reached. */
+  /** The deadline at which the job returns a partial result. */
   readonly untilMs: number;
-  /** Paths of each search that are followed on the untouched core; default 200. */
+  /** The number of paths per search to replay on the unmodified core. Default: 200. */
   readonly comparedPaths?: number;
 }
 
-/** Searches that are run to the end: three members never started before, one term, one entry at most. */
+/** Exhaustive searches: three new members, one term, at most one entry. */
 export const completeBudgets: Readonly<Record<string, Budget>> = {
   'one-election-one-entry': { ...noBudget, campaigns: 1, proposals: 1 },
   'with-a-repeated-message': { ...noBudget, campaigns: 1, proposals: 1, repeats: 1 },
@@ -58,7 +58,7 @@ export const completeBudgets: Readonly<Record<string, Budget>> = {
   'rival-campaigns': { ...noBudget, campaigns: 2 },
 };
 
-/** Paths that are followed on the untouched core after each search, to see that the tables tell the truth. */
+/** The number of paths per search to replay on the unmodified core, to verify the transition tables. */
 const comparedPathsDefault = 200;
 const progressEveryMs = 10_000;
 
@@ -119,7 +119,7 @@ function situationNamed(name: string): Situation {
   return situation;
 }
 
-/** The last states found and others from all over the search; throws where the untouched core ends elsewhere. */
+/** Replays paths to the last states and to a sample of others. Throws if the unmodified core ends elsewhere. */
 function comparePaths(
   search: Search,
   result: SearchResult,
@@ -186,7 +186,7 @@ function walkNotes({ lives, elections, commits, reads, crashes, snapshots, chang
   return `${lives} lives, ${elections} elections, ${commits} commits, ${reads} reads, ${faults}`;
 }
 
-/** Tells progress now and then; true once the time is over. */
+/** Returns a function that reports progress periodically and returns true after the deadline. */
 function paced(host: JobHost): (line: () => string) => boolean {
   let nextMs = host.nowMs() + progressEveryMs;
   return (line) => {

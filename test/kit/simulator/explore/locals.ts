@@ -12,7 +12,7 @@ import type { View } from './view.ts';
 export type LocalNumber = number;
 /** Number of a message; equal for equal messages. */
 export type MessageNumber = number;
-/** An input as one number: its kind in the bits from 20 on, and what it is about. */
+/** An encoded input: the kind in bits 20 and up, and the argument below. */
 export type InputCode = number;
 
 const kinds = [
@@ -34,7 +34,7 @@ const kinds = [
 const argumentBits = 20;
 export const messagesMax = 2 ** argumentBits;
 
-/** What an input makes of a member in one state. The same every time, so it is worked out once. */
+/** The result of an input in one member state. It is deterministic, so it is cached. */
 export interface Outcome {
   readonly to: LocalNumber;
   readonly sent: readonly MessageNumber[];
@@ -43,8 +43,8 @@ export interface Outcome {
 }
 
 /**
- * The states that single members were found in. A core does the same whenever it is given the same input in the same
- * state, so the real core is run once for each such pair, and the search over whole clusters is a walk through tables.
+ * The known states of single members. The core is deterministic, so it runs once for each pair of state and input, and
+ * the cluster-wide search only looks up transitions.
  */
 export class Locals {
   readonly ids: readonly MemberId[];
@@ -78,7 +78,7 @@ export class Locals {
     return must(this.#views[local], `view ${local}`);
   }
 
-  /** Not to be changed. */
+  /** The caller must not modify the host. */
   host(local: LocalNumber): Host {
     return must(this.#hosts[local], `host ${local}`);
   }
@@ -87,7 +87,7 @@ export class Locals {
     return must(this.#messages[number], `message ${number}`);
   }
 
-  /** Place of the addressee among the members. */
+  /** The member index of the recipient. */
   targetOf(number: MessageNumber): number {
     return must(this.#targets[number], `message ${number}`);
   }
@@ -206,7 +206,7 @@ export class Locals {
   }
 }
 
-/** Everything that the future of a member depends on. Counters that only differences of matter are told as those. */
+/** Serializes all state that affects a member's future. Counters are relative if only their differences matter. */
 function hostKey(host: Host): string {
   const { id, core, disk, unwritten, appliedIndex, reads, wanted } = host;
   const { hardState, base, entries, commit, boot } = disk;

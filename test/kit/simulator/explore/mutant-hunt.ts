@@ -17,7 +17,7 @@ const rounds = [
   { states: 3_000_000, steps: 30_000_000 },
 ] as const;
 
-/** Everything in turn, with ever more states, until a breach is found or the time is over. */
+/** Runs all jobs with growing state limits, until it finds a violation or reaches the deadline. */
 export async function hunt(host: JobHost): Promise<JobResult | undefined> {
   for (const [round, { states, steps }] of rounds.entries()) {
     const jobs: Job[] = [{ kind: 'walk', name: `walk of seed ${round + 1}`, seed: round + 1, steps }];
@@ -35,7 +35,7 @@ export async function hunt(host: JobHost): Promise<JobResult | undefined> {
   return undefined;
 }
 
-/** A planted fault may make the way to a situation impossible without breaking a promise; then the others are left. */
+/** A mutant may make a situation unreachable without violating an invariant. That job is then skipped. */
 async function attempt(job: Job, host: JobHost): Promise<JobResult | undefined> {
   try {
     return await runJob(job, { ...host, comparedPaths: 0 });
@@ -48,17 +48,17 @@ async function attempt(job: Job, host: JobHost): Promise<JobResult | undefined> 
 export interface MutantsOptions {
   /** `all`, or names with commas. */
   readonly names: string;
-  /** For each. */
+  /** The time limit per mutant. */
   readonly timeMs: number;
   readonly say: (line: string) => void;
 }
 
-/** A hunt looks at the time by itself; a planted fault that loops for ever is ended so much later. */
+/** A hunt checks its own deadline. A mutant that loops forever is killed this much later. */
 const graceMs = 60_000;
 
 /**
- * Plants each fault in a copy of the sources and hunts it there. Returns 0 when every one was found, else 1; throws
- * where a name is none of them.
+ * Applies each mutant to a copy of the sources and searches for a violation. Returns 0 if all were detected, otherwise
+ * 1. Throws on an unknown name.
  */
 export async function huntMutants({ names, timeMs, say }: MutantsOptions): Promise<number> {
   const known = mutantNames();
@@ -90,7 +90,7 @@ export function mutantNames(): string[] {
     .sort();
 }
 
-/** Text of a patch, what it is about first. */
+/** The text of a patch, which starts with its description. */
 export function mutantText(name: string): string {
   return readFileSync(join(patches, `${name}.patch`), 'utf8');
 }

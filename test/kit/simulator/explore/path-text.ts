@@ -53,7 +53,7 @@ function inputWord(input: Exclude<Input, { kind: 'deliver' }>): string {
   }
 }
 
-/** The move that a word stands for in this cluster, as it is now. Throws on a word that makes no sense in it. */
+/** Parses a move in the cluster's current state. Throws if it is invalid there. */
 export function readMove(cluster: Cluster, word: string): Move {
   const onWire = /^([drl])(\d+)$/.exec(word);
   if (onWire !== null) {

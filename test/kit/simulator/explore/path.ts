@@ -6,23 +6,22 @@ import { moveWord, readMove } from './path-text.ts';
 import type { PathMove } from './search.ts';
 import { storyLine } from './story.ts';
 
-/** A move by what it says and not by places, so that it can be tried in another order of events. */
+/** A move identified by content instead of wire position, so that it can be replayed in another order. */
 export type Plan =
   | { readonly move: Extract<Move, { kind: 'at' }> }
   | { readonly key: string; readonly way: 'd' | 'r' | 'l' };
 
-/** What following a path came to. */
 export interface Followed {
   /** Members and words, the text that replays it. */
   readonly text: string;
   readonly story: readonly string[];
   readonly made: readonly Plan[];
-  /** As it is at the end. */
+  /** The cluster's final state. */
   readonly cluster: Cluster;
   readonly breach?: string;
 }
 
-/** Follows words of path-text.ts, a number of members before them, on the given core. Ends at the first breach. */
+/** Replays a member count and moves in the format of path-text.ts on the given core. Stops at the first violation. */
 export function followText(Core: typeof RaftCore, text: string): Followed {
   const [count, ...words] = text.trim().split(/\s+/);
   const follower = new Follower(Core, Number(count));
@@ -33,7 +32,7 @@ export function followText(Core: typeof RaftCore, text: string): Followed {
   return follower.result();
 }
 
-/** Follows plans after a text that leads to their start. Plans that make no sense any more are left out. */
+/** Replays `before` and then the plans, skipping those that no longer apply. */
 export function followPlans(Core: typeof RaftCore, members: number, plans: readonly Plan[], before = ''): Followed {
   const follower = new Follower(Core, members);
   for (const word of before.split(' ')) if (word !== '') follower.make(readMove(follower.cluster, word));
@@ -62,8 +61,8 @@ export function planOf(move: Move): Plan {
 }
 
 /**
- * Leaves out of a failing path what is not needed for a breach of the same invariant: halves, then smaller parts, as
- * long as that helps and `attemptsMax` allows.
+ * Shrinks a failing path while it still violates the same invariant. Removes halves, then smaller parts, for at most
+ * `attemptsMax` attempts.
  */
 export function shrink(Core: typeof RaftCore, members: number, failing: Followed, attemptsMax = 800): Followed {
   const invariant = invariantOf(failing.breach);
@@ -85,7 +84,7 @@ export function shrink(Core: typeof RaftCore, members: number, failing: Followed
   return best;
 }
 
-/** `a: I6: ...` and `I6: ...` name I6; a core that stopped itself is one kind. */
+/** Extracts I6 from `a: I6: ...` or `I6: ...`. All assertion failures in the core count as one kind. */
 function invariantOf(breach: string | undefined): string {
   return /I\d+|reads|stopped itself/.exec(breach ?? '')?.[0] ?? '';
 }

@@ -11,7 +11,7 @@ type Filter = (message: Message) => boolean;
 
 const settleMovesMax = 2_000;
 
-/** A promise was broken on the way to a situation already. */
+/** An invariant was violated while a situation was being set up. */
 export class ScriptBreach extends Error {
   override readonly name = 'ScriptBreach';
   readonly what: string;
@@ -25,10 +25,10 @@ export class ScriptBreach extends Error {
   }
 }
 
-/** Leads a cluster into a situation, move by move, and keeps the words of the way. Throws ScriptBreach. */
+/** Drives a cluster into a situation and records the moves. Throws if an invariant is violated. */
 export class Script {
   readonly cluster: Cluster;
-  /** Members whose writes do not end before they are told to (`persist`). */
+  /** Members whose writes complete only on `persist`. */
   readonly slowDisks = new Set<MemberId>();
   readonly #words: string[] = [];
   #label = 100;
@@ -37,12 +37,12 @@ export class Script {
     this.cluster = new Cluster(Core, members);
   }
 
-  /** The way so far, without the number of members. */
+  /** The moves so far, without the number of members. */
   get words(): string {
     return this.#words.join(' ');
   }
 
-  /** `id` hears nothing until it begins a campaign; its requests lie on the wire then. */
+  /** Ticks `id` until it campaigns. Its vote requests are then on the wire. */
   campaign(id: MemberId): void {
     const core = (): string => JSON.stringify([this.cluster.host(id).core.role, this.cluster.host(id).core.term]);
     if (this.cluster.host(id).core.role !== 'follower') {
@@ -54,7 +54,7 @@ export class Script {
     if (core() === before) throw new Error(`${id} does not campaign`);
   }
 
-  /** These, who have just heard a leader, hear nothing until they would vote for another. */
+  /** Ticks members that have just heard from a leader until they would vote for another. */
   doubt(...ids: readonly MemberId[]): void {
     for (const id of ids) this.#at(id, { kind: 'ticks', count: 2 });
   }
@@ -72,7 +72,7 @@ export class Script {
     this.#at(id, { kind: 'read' });
   }
 
-  /** A leader is asked for these changes, which the menu holds. */
+  /** Requests these changes from a leader. They must be in changeMenu(). */
   change(id: MemberId, ...changes: readonly MembershipChange[]): void {
     const wanted = JSON.stringify(changes);
     const number = changeMenu(this.cluster.ids).findIndex((each) => JSON.stringify(each) === wanted);
@@ -97,7 +97,7 @@ export class Script {
     this.#at(from, { kind: 'unreachable', peer: to });
   }
 
-  /** Everything that these have under way is on disk. */
+  /** Completes all pending writes of these members. */
   persist(...ids: readonly MemberId[]): void {
     for (const id of ids) while (this.cluster.host(id).unwritten.length > 0) this.#at(id, { kind: 'persist' });
   }
@@ -113,7 +113,7 @@ export class Script {
     for (const message of this.cluster.wire.filter(matches)) this.#make({ kind: 'lose', message });
   }
 
-  /** Delivers what matches and ends writes, disks named slow left out, until nothing is left to do. */
+  /** Delivers matching messages and completes writes, except on slow disks, until nothing is left. */
   settle(matches: Filter = () => true): void {
     for (let moves = 0; moves < settleMovesMax; moves++) {
       const writer = this.cluster.hosts.find((host) => host.unwritten.length > 0 && !this.slowDisks.has(host.id));
@@ -162,7 +162,7 @@ export function sent(kind: Message['kind'], from?: MemberId, to?: MemberId): Fil
   };
 }
 
-/** Votes and pre-votes among these, asked for and given. */
+/** Matches vote and pre-vote requests and responses among these members. */
 export function votes(...ids: readonly MemberId[]): Filter {
   return (message) => (message.kind === 'vote-request' || message.kind === 'vote-reply') && among(...ids)(message);
 }

@@ -16,11 +16,11 @@ import type { View } from './view.ts';
 
 export interface SearchOptions {
   readonly budget: Budget;
-  /** Whatever would raise a member's term above this is not followed. */
+  /** Moves that would raise a term above this are skipped. */
   readonly termMax: number;
-  /** The search ends when it holds so many states. */
+  /** The search ends when it holds this many states. */
   readonly statesMax: number;
-  /** Asked every few thousand states. */
+  /** Polled every few thousand states. */
   readonly mustStop?: (progress: SearchResult) => boolean;
 }
 
@@ -29,9 +29,9 @@ export interface SearchResult {
   readonly transitions: number;
   /** Moves from the start to the states that were followed last. */
   readonly depth: number;
-  /** Every state within the budget was followed. */
+  /** Every state within the budget was explored. */
   readonly complete: boolean;
-  /** States of single members, and runs of the core that it took to know what they do. */
+  /** The number of single-member states, and of core runs needed to compute their transitions. */
   readonly localStates: number;
   readonly coreRuns: number;
   readonly breach?: Breach;
@@ -39,7 +39,7 @@ export interface SearchResult {
 
 export interface Breach {
   readonly what: string;
-  /** From the start of the search; the last move breaks it. */
+  /** The moves from the start of the search. The last one causes the violation. */
   readonly path: readonly PathMove[];
 }
 
@@ -56,9 +56,9 @@ const rowMax = 2 ** 14;
 const progressEvery = 4096;
 
 /**
- * Breadth first over the states of a whole cluster: the state of each member, the messages on the wire (a multiset),
- * what the judge remembers, and the budget that is left. Every move is judged, also one that leads to a known state.
- * Two states are taken for one when 64 bits of hash agree: at a million states the odds of an error are 1 to 3e7.
+ * Breadth-first search over cluster states: the members' states, the multiset of messages in flight, the ghost state
+ * and the remaining budget. Every move is checked, even if it leads to a known state. States are identified by a 64-bit
+ * hash, so with a million states the chance of a collision is 1 in 3e7.
  */
 export class Search {
   readonly locals: Locals;
@@ -83,7 +83,7 @@ export class Search {
   #depth = 0;
   #breach: Breach | undefined;
 
-  /** @param start With cores of glass-core.ts. Its hosts are copied. */
+  /** @param start A cluster of inspectable cores. Its hosts are copied. */
   constructor(start: Cluster, options: SearchOptions) {
     this.#options = options;
     this.#members = start.ids.length;
@@ -173,7 +173,7 @@ export class Search {
       }
       if (view.role === 'follower' && view.leader !== '') this.#input(member, { kind: 'suspect' }, 'suspicions');
     }
-    // Without a leader it would be void at once.
+    // Without a leader, the read would be aborted at once.
     if (view.leader !== '') this.#input(member, { kind: 'read' }, 'reads');
   }
 
@@ -200,7 +200,7 @@ export class Search {
     this.#push(this.#write(member, outcome, takes, ghost, budget), this.#at, move);
   }
 
-  /** Number of what the judge remembers from now on; -1 after a breach. */
+  /** Returns the number of the next ghost state, or -1 after a violation. */
   #judge(member: number, after: View, outcome: Outcome, move: number): number {
     const before = must(this.#views[member], 'view');
     this.#views[member] = after;
@@ -280,7 +280,7 @@ export class Search {
     return path.toReversed();
   }
 
-  /** Moves to a state, by its place in the order of finding. */
+  /** The moves that lead to a state, given its index in discovery order. */
   pathOf(state: number): PathMove[] {
     const path: PathMove[] = [];
     for (let at = state; this.#parents.at(at) >= 0; at = this.#parents.at(at)) {
@@ -289,7 +289,7 @@ export class Search {
     return path.toReversed();
   }
 
-  /** What the tables say of the end of a path: the members, and the keys of the messages in rising order. */
+  /** The end state of a path according to the tables: the members, and the sorted message keys. */
   endOf(path: readonly PathMove[]): { readonly views: readonly View[]; readonly wire: readonly string[] } {
     const locals = [...this.#startLocals];
     const wire = [...this.#startWire];

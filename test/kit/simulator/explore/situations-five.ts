@@ -33,7 +33,7 @@ function stageC(script: Script): void {
   script.crash('e');
   script.campaign('a');
   script.settle(votes('a', 'b', 'c'));
-  // b heard the leader a before, which is over by its boot; a behind the term of c asks again in a higher one.
+  // The new boot number tells b that a no longer leads. If a is behind c's term, it retries in a higher one.
   for (let more = 0; more < 2 && script.cluster.host('a').core.role !== 'leader'; more++) {
     script.campaign('a');
     script.settle(votes('a', 'b', 'c'));
@@ -161,7 +161,7 @@ export const fiveMembers: readonly Situation[] = [
       script.deliver(sent('heartbeat', 'e', 'a'));
       script.lose();
       electOnly(script, 'a', 'b', 'd');
-      // The refusal that tells where the logs part waits for the third term to be on disk.
+      // The rejection that shows where the logs diverge waits until the third term is on disk.
       script.settle((message) => among('a', 'c')(message) && message.kind !== 'heartbeat');
     },
     budget: fiveBudget,

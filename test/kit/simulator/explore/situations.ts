@@ -6,7 +6,7 @@ import { among, Script, sent, votes } from './script.ts';
 import { figureEight, fiveMembers } from './situations-five.ts';
 import { memberships } from './situations-membership.ts';
 
-/** A place from which to search: what it is, how to get there, and what may still happen. */
+/** A starting point for a search: its description, setup script and budget. */
 export interface Situation {
   readonly name: string;
   /** One sentence. */
@@ -204,7 +204,7 @@ const disks: readonly Situation[] = [
       script.slowDisks.delete('a');
       script.doubt('b');
       script.campaign('b');
-      // b learns that a has started anew, and asks again.
+      // b learns that a has restarted, and asks again.
       script.settleAmong('a', 'b');
       script.campaign('b');
       script.settle(votes('a', 'b'));

@@ -1,4 +1,4 @@
-/** A set of 64-bit hashes, given as two halves, in arrays of numbers: 16 bytes a place, at most two thirds full. */
+/** A set of 64-bit hashes, given as two halves, in numeric arrays: 16 bytes per slot, at most two thirds full. */
 export class HashSet {
   #highs: Uint32Array;
   #lows: Uint32Array;
@@ -18,7 +18,7 @@ export class HashSet {
 
   /** Returns false when it was there already. */
   add(high: number, low: number): boolean {
-    // Both zero marks a free place.
+    // Both zero marks a free slot.
     const someLow = (high | low) === 0 ? 1 : low >>> 0;
     const someHigh = high >>> 0;
     if (!this.#put(someHigh, someLow)) return false;
@@ -57,7 +57,7 @@ export class HashSet {
 
 const chunkLength = 2 ** 18;
 
-/** A queue of rows of whole numbers. What was taken is given back to the heap, chunk by chunk. */
+/** A queue of integer rows. Consumed chunks are freed. */
 export class RowQueue {
   #chunks: Int32Array[] = [new Int32Array(chunkLength)];
   #writeAt = 0;
@@ -101,7 +101,7 @@ export class RowQueue {
   }
 }
 
-/** Whole numbers by place, growing as needed: 4 bytes each. */
+/** A growable list of 4-byte integers. */
 export class NumberList {
   #numbers = new Int32Array(2 ** 14);
   #length = 0;

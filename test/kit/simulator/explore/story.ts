@@ -4,7 +4,7 @@ import type { Move, Step } from './cluster.ts';
 import type { Input } from './host.ts';
 import type { View } from './view.ts';
 
-/** One line that a person can follow: what happened where, and what came of it. */
+/** Describes a move and its result in one line. */
 export function storyLine(move: Move, before: View | undefined, after: View | undefined, step: Step): string {
   const effects = before === undefined || after === undefined ? [] : effectsOf(before, after);
   const { asked, confirmed, voided, messages } = step.output;

@@ -19,13 +19,13 @@ export interface View {
   readonly leader: MemberId;
   readonly commit: number;
   readonly applied: number;
-  /** In force. */
+  /** The membership in effect. */
   readonly membership: string;
   readonly hasVote: boolean;
-  /** Of the newest committed membership, its new half where it is joint. */
+  /** The voters of the newest committed membership, or its incoming voters if it is joint. */
   readonly voters: readonly MemberId[];
   readonly log: Run;
-  /** Leader only: acknowledged by each peer, as it believes. */
+  /** Leader only: the match index of each peer. */
   readonly matches: readonly { readonly id: MemberId; readonly match: number }[];
   readonly diskTerm: number;
   readonly diskVote: MemberId;

@@ -12,11 +12,11 @@ import type { Plan } from './path.ts';
 export interface WalkOptions {
   readonly seed: number;
   readonly steps: number;
-  /** Asked every few thousand steps. */
+  /** Polled every few thousand steps. */
   readonly mustStop?: (result: WalkResult) => boolean;
 }
 
-/** Counts of what the walks came to; a kind of event that never happens shows a fault of the weights. */
+/** Event counts of the walks. A count of zero indicates bad weights. */
 export interface WalkResult {
   readonly steps: number;
   readonly lives: number;
@@ -25,12 +25,12 @@ export interface WalkResult {
   readonly reads: number;
   readonly crashes: number;
   readonly snapshots: number;
-  /** Asked for; not all are taken. */
+  /** Requested changes. Not all are accepted. */
   readonly changes: number;
   readonly breach?: { readonly what: string; readonly members: number; readonly plans: readonly Plan[] };
 }
 
-/** Likelihood of each kind of move out of 1,000, drawn anew for each life; the rest delivers messages. */
+/** The chance of each kind of move per 1,000, drawn for each cluster. All other moves deliver messages. */
 interface Weights {
   readonly tick: number;
   readonly persist: number;
@@ -44,7 +44,7 @@ interface Weights {
   readonly change: number;
   readonly transfer: number;
   readonly suspect: number;
-  /** Out of 100: of the messages that are picked. */
+  /** A percentage of the picked messages. */
   readonly lost: number;
   readonly repeated: number;
 }
@@ -52,12 +52,12 @@ interface Weights {
 const lifeStepsMin = 60;
 const lifeStepsMax = 800;
 const drawsPerStepMax = 20;
-/** More on the wire than this are lost, the oldest first: a wire that only grows delivers nothing new. */
+/** Beyond this many messages the oldest are dropped, or new ones would hardly ever be delivered. */
 const wireMax = 60;
 const logMax = 24;
 const progressEvery = 4096;
 
-/** Random lives of clusters of 2 to 5 members, decided by the seed alone. Runs the core as it is. */
+/** Seeded random walks of clusters with 2 to 5 members, on the unmodified core. */
 export class Walk {
   readonly #Core: typeof RaftCore;
   readonly #random: SeededRandom;
@@ -93,7 +93,7 @@ export class Walk {
     const steps = lifeStepsMin + this.#below(lifeStepsMax - lifeStepsMin);
     this.#counts.lives += 1;
     const moves: Move[] = [];
-    // Of what is drawn, a part can not be done at that moment.
+    // Some drawn moves are impossible in the current state.
     for (let draws = 0; moves.length < steps && draws < steps * drawsPerStepMax; draws++) {
       const move = life.nextMove();
       if (move === undefined) continue;
@@ -118,12 +118,12 @@ export class Walk {
   }
 }
 
-/** One life of one cluster. */
+/** The walk of one cluster. */
 class Life {
   readonly cluster: Cluster;
   readonly #random: SeededRandom;
   readonly #weights: Weights;
-  /** Members of unlike sides do not hear each other. */
+  /** The partition side of each member. */
   #sides: readonly number[];
   #label = 0;
   /** What is left of the draw for the next move. */
@@ -203,14 +203,14 @@ class Life {
     return { kind: 'at', member: host.id, input: { kind: 'propose', label: this.#label } };
   }
 
-  /** By a leader, which alone takes them. */
+  /** Only a leader accepts membership changes. */
   #change(): Move | undefined {
     const { hosts, ids } = this.cluster;
     const leader = hosts.find(({ core }) => core.role === 'leader' && core.lastIndex < logMax);
     if (leader === undefined) return undefined;
     const menu = changeMenu(ids);
     const number = this.#below(menu.length);
-    // A removed member never comes back: with many of these there would soon be nobody left to change.
+    // Removals are permanent, so too many would leave no members to change.
     if (menu[number]?.some(({ kind }) => kind === 'remove') === true && this.#below(3) > 0) return undefined;
     return { kind: 'at', member: leader.id, input: { kind: 'change', number } };
   }
@@ -225,7 +225,7 @@ class Life {
   #message(): Move | undefined {
     const { wire } = this.cluster;
     if (wire.length === 0) return undefined;
-    // Mostly the older ones: with all alike nothing would ever be agreed on.
+    // Prefer older messages. With a uniform choice, the cluster would never agree on anything.
     const reach = this.#below(3) === 0 ? wire.length : Math.min(wire.length, 6);
     const message = must(wire[this.#below(reach)], 'message');
     if (this.#isCut(message)) return this.#below(3) === 0 ? { kind: 'lose', message } : undefined;

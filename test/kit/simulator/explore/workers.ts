@@ -11,12 +11,12 @@ export interface WorkersOptions {
 
 const script = join(import.meta.dirname, '../../../../scripts/test/explore.ts');
 const heapMb = 8_192;
-/** A job looks at the time by itself; one that does not is ended so much later. */
+/** A job checks its own deadline. One that fails to is killed this much later. */
 const graceMs = 60_000;
 
 /**
- * Runs each job in a process of its own, a few at a time; its memory goes with it, and it with this process. Throws
- * when one fails.
+ * Runs each job in its own process, a few at a time, so that its memory is freed. Workers exit with this process.
+ * Throws if a job fails.
  */
 export async function runInWorkers(jobs: readonly Job[], options: WorkersOptions): Promise<JobResult[]> {
   const results: JobResult[] = [];

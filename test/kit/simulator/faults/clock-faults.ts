@@ -14,7 +14,7 @@ const wallJump: FaultKind = {
   },
 };
 
-/** Within what R5 bounds: the checkers know the fastest and the slowest clock. */
+/** Drift stays within the limits of R5. The checkers know the fastest and the slowest clock. */
 const drift: FaultKind = {
   name: 'clock-drift',
   area: 'clock',

@@ -1,9 +1,6 @@
 import { both, type FaultKind } from './fault-kinds.ts';
 
-/**
- * All that the members share is slow: their disks and the links between them. In the midst of it the leader may go, and
- * with it what it had said last.
- */
+/** All disks and all links between members are slow. The leader may fail meanwhile, losing its last messages. */
 const brownOut: FaultKind = {
   name: 'brown-out',
   area: 'process',
@@ -13,7 +10,7 @@ const brownOut: FaultKind = {
     const { links, ids, members } = cluster;
     const slowMs = context.between(5, 150);
     const syncMs = context.between(50, 600);
-    // Long enough for an election in the midst of it.
+    // Long enough to include an election.
     const forMs = 5_000 + context.below(6_000);
     const pairs = ids.flatMap((from) => ids.filter((to) => to !== from).map((to) => [from, to] as const));
     for (const [from, to] of pairs) links.slow(from, to, slowMs, slowMs);
@@ -39,7 +36,7 @@ const brownOut: FaultKind = {
   },
 };
 
-/** A member lags, and loses power in the midst of the long write by which it catches up: some pages of it are there. */
+/** A lagging member loses power during its large catch-up write, so that only some pages survive. */
 const diesCatchingUp: FaultKind = {
   name: 'die-catching-up',
   area: 'process',
@@ -71,8 +68,8 @@ const lookMs = 100;
 const leftMsMost = 20_000;
 
 /**
- * A member runs on and serves those who read from it, but hears no other until the log of the leader begins behind what
- * it has: its state is replaced under its readers.
+ * An isolated member keeps serving reads until the leader has compacted the entries that it needs. A snapshot then
+ * replaces its state while readers are connected.
  */
 const leftBehind: FaultKind = {
   name: 'left-behind',

@@ -48,8 +48,8 @@ const emptied: FaultKind = {
 };
 
 /**
- * Some lag when the leader goes, and a member that has all comes back on an empty directory: those that lag lack one
- * voice, which whoever has forgotten what it held must not give.
+ * The leader fails while some members lag, and an up-to-date member restarts on an empty directory. The lagging members
+ * need one more vote, which the emptied member must not grant.
  */
 const emptiedAmongLagging: FaultKind = {
   name: 'emptied-among-lagging',
@@ -104,7 +104,7 @@ const swapped: FaultKind = {
 
 interface Copy {
   readonly directory: Directory;
-  /** Of the start in which it was taken. */
+  /** The boot number when the copy was taken. */
   readonly boot: number;
   /** The log was durable up to there. */
   readonly durableIndex: number;
@@ -120,7 +120,7 @@ const copied: FaultKind = {
     const member = context.victim(context.cluster.running);
     const { boot = 0, durableIndex = 0 } = member?.life?.replica?.status() ?? {};
     if (member === undefined || boot === 0 || copies.has(member)) return undefined;
-    // A copy says too that its log is damaged: it is taken in, and gets everything back before it votes.
+    // The copy would report a corrupt log too, so it would be accepted and repaired before it votes.
     if (member.repairing) return undefined;
     copies.set(member, { directory: member.disk.copy(), boot, durableIndex });
     return { text: `the directory of ${member.id} is copied in its start ${boot}` };
@@ -128,10 +128,10 @@ const copied: FaultKind = {
 };
 
 /**
- * A member runs on an old copy of its directory: where every other member has heard a start of it whose number the
- * copy does not get beyond, or where the leader knows that it had acknowledged more. It must not outlast any of them,
- * nor that leader's time: whoever starts anew, or leads anew, knows nothing of it. Nor is it started twice: each start
- * brings it nearer to a number that nobody has heard.
+ * Runs a member on an old copy of its directory, if that is detectable: all peers have seen a boot number that the copy
+ * does not exceed, or the leader knows that it had acknowledged more. The fault must end before a peer restarts or the
+ * leader changes, since that knowledge is then lost. The copy is started only once, because each start brings it closer
+ * to an unseen boot number.
  */
 const old: FaultKind = {
   name: 'old-directory',
@@ -159,7 +159,7 @@ const old: FaultKind = {
     member.held = true;
     const watch = (): void => {
       if (member.life === undefined || !member.suffered.has('data')) return;
-      // Whoever starts anew has heard nothing: the copy must be gone before.
+      // A restarted peer remembers no boot numbers, so the copy must be gone by then.
       const isGone =
         members !== cluster.members || others.some((life) => life?.isOver !== false) || !cluster.leads(leader);
       if (isGone) cluster.kill(member, false, false);
@@ -178,13 +178,13 @@ const old: FaultKind = {
 };
 
 /**
- * Those that have heard the copy first refuse the right directory while its start has the same number, and say what to
- * do: its operator starts it once more.
+ * Peers that saw the copy reject the real directory while it has the same boot number. Restarts the member once more,
+ * as their error message advises.
  */
 function startAbove(context: FaultContext, member: SimMember, copyBoot: number): void {
   const { cluster, world } = context;
   const look = (): void => {
-    // It is on yet another directory, and gets its own back behind this.
+    // Another fault has replaced its directory, and will restore it later.
     if (member.suffered.has('data')) return;
     const boot = member.life?.replica?.status().boot ?? 0;
     if (boot > copyBoot) return;
@@ -213,14 +213,14 @@ function isMissed({ cluster }: FaultContext, member: SimMember, copy: Copy): boo
   return peer !== undefined && peer.connected && peer.matchIndex > copy.durableIndex;
 }
 
-/** The state of a member is not what the others have: as after an error of memory. */
+/** A member's state diverges from the others, as after a memory error. */
 const oddState: FaultKind = {
   name: 'odd-state',
   area: 'directory',
   weight: 4,
   begin: (context) => {
     const { cluster } = context;
-    // Hashes of those that vote are compared.
+    // Only the hashes of voters are compared.
     const member = context.victim(cluster.awake.filter(({ id }) => cluster.membership.voters.includes(id)));
     const life = member?.life;
     if (member === undefined || life === undefined || !mayLose(context, member)) return undefined;
@@ -231,7 +231,7 @@ const oddState: FaultKind = {
       text: `the state of ${member.id} hashes to another value than that of the others for ${forMs} ms`,
       forMs,
       mend: () => {
-        // A fenced member is started anew by its operator.
+        // A fenced member is restarted by its operator.
         if (member.life === life) cluster.kill(member, false);
         member.suffered.delete('odd');
       },

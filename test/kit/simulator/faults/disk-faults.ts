@@ -28,7 +28,7 @@ const paths = [
   ['the marks and names', /^(?:log\/mark|identity|state\/CURRENT)/],
 ] as const;
 
-/** One step of the disk fails; the member ends, and starts again on what is there. */
+/** One disk operation fails. The member exits and restarts on the remaining data. */
 function fails(name: string, weight: number, step: 'write' | 'sync', fault: 'EIO' | 'ENOSPC' | 'short') {
   const begin = (context: FaultContext): BegunFault | undefined => {
     const member = context.victim(context.cluster.running);
@@ -46,7 +46,7 @@ function fails(name: string, weight: number, step: 'write' | 'sync', fault: 'EIO
   return { name, area: 'disk', weight, begin } satisfies FaultKind;
 }
 
-/** LevelDB's own failures: see the facts on a full disk and on failed syncs. */
+/** Failures inside LevelDB: a full disk or a failed sync. */
 function stateFails(name: string, weight: number, fault: 'disk-full' | 'sync') {
   const begin = (context: FaultContext): BegunFault | undefined => {
     const member = context.victim(context.cluster.running);
@@ -79,10 +79,10 @@ const full: FaultKind = {
   },
 };
 
-/** However many members there are: a whole cluster of empty directories would form anew. */
+/** Applies to any cluster size: if all directories were empty, the cluster would bootstrap again. */
 const lostMax = 2;
 
-/** Too many directories that cannot be used leave no majority: at most a minority, also of a pending change. */
+/** At most a minority may lose its directories, also in a pending membership. Otherwise no quorum is left. */
 export function mayLose(context: FaultContext, member: SimMember): boolean {
   const lost = context.cluster.members.filter(
     ({ suffered, held, repairing }) => held || repairing || suffered.has('data') || suffered.has('odd'),
@@ -92,8 +92,8 @@ export function mayLose(context: FaultContext, member: SimMember): boolean {
 }
 
 /**
- * Damages the directory of a member that is down, and starts it. Where it refuses to start, as it should where what is
- * damaged matters, it gets its directory back as it was before: nothing has run on it meanwhile.
+ * Corrupts the directory of a stopped member and starts it. If it fails to start, as it should when the data matters,
+ * the original directory is restored. Nothing has run on it meanwhile.
  */
 function damages(
   name: string,
@@ -118,9 +118,9 @@ function damages(
         return damage(context, member);
       })
       .then((what) => {
-        // A fault that found nothing to damage is told as such: no run counts it as one that was survived.
+        // Report a fault that found nothing to corrupt, so that it does not count as survived.
         if (what === undefined) {
-          // Another one may damage it from now on: this one must not undo that.
+          // Another fault may corrupt the directory from now on, and this one must not undo that.
           isOver = true;
           member.suffered.delete('data');
           context.note(`${name} finds nothing to damage`);
@@ -134,7 +134,7 @@ function damages(
       mend: () => {
         if (isOver) return;
         member.suffered.delete('data');
-        // It has run in spite of the damage: then this is its directory.
+        // The member has run despite the corruption, so it keeps this directory.
         if (member.ranOn) return;
         cluster.kill(member, false, false);
         if (before !== undefined) member.disk.replace(before);
@@ -149,7 +149,7 @@ async function segmentOf(context: FaultContext, member: SimMember): Promise<stri
   const names = (await member.disk.disk.list('log')).filter((one) => one.endsWith('.seg'));
   const used = names.filter((one) => member.disk.disk.contentOf(`log/${one}`).some((byte) => byte !== 0));
   if (used.length === 0) return undefined;
-  // What was written last is what nothing that follows bears witness of.
+  // Prefer the last segment: no later data proves that its writes happened.
   return `log/${context.chance(2) ? used.at(-1) : context.pick(used)}`;
 }
 
@@ -173,7 +173,7 @@ async function flipInLog(context: FaultContext, member: SimMember): Promise<stri
   return `${path} at ${offset}`;
 }
 
-/** A page stands where another should. The last one is left: a frame that was never written looks like it. */
+/** Simulates a misdirected page write. Spares the last page, where it would look like an unwritten frame. */
 async function misdirectInLog(context: FaultContext, member: SimMember): Promise<string | undefined> {
   const path = await segmentOf(context, member);
   if (path === undefined) return undefined;
@@ -201,7 +201,7 @@ async function flipInHardState(context: FaultContext, member: SimMember): Promis
   const { disk } = member.disk;
   const [name] = (await disk.list('')).filter((one) => one.startsWith('hard-state'));
   if (name === undefined) return undefined;
-  // One slot of two: the other one holds.
+  // Corrupts one of the two slots. The other stays valid.
   disk.flipBit(name, context.below(2) * pageBytes + context.below(60), context.below(8));
   return name;
 }

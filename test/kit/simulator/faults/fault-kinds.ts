@@ -11,18 +11,18 @@ export function both(as: readonly string[], bs: readonly string[]): Direction[] 
   return as.flatMap((a) => bs.flatMap((b) => (a === b ? [] : [[a, b] as const, [b, a] as const])));
 }
 
-/** What one fault works with. Its draws are its own: leaving out another fault moves none of them. */
+/** The context of one fault. It has its own random source, so omitting other faults does not affect it. */
 export class FaultContext {
   /** Which of the run's faults it is. */
   readonly number: number;
   readonly cluster: SimCluster;
   readonly world: WorldClock;
   readonly clientHosts: readonly string[];
-  /** Names of the faults that are under way. */
+  /** The names of the active faults. */
   readonly active: ReadonlySet<string>;
-  /** For the story, and for what runs have come into. */
+  /** Adds a note to the story and to the situation coverage. */
   readonly note: (text: string) => void;
-  /** For the story alone. */
+  /** Adds a note only to the story. */
   readonly detail: (text: string) => void;
   readonly #random: Random;
 
@@ -57,8 +57,8 @@ export class FaultContext {
   }
 
   /**
-   * How long something is away, from `least` ms on: mostly short, to below `most`; in one of three cases about as long
-   * as the others take to do without it, whatever the pace of the run. What goes wrong goes wrong about then.
+   * Draws an outage duration of at least `least` ms. It is usually short and below `most`. One in three lasts about as
+   * long as a failover in this run, which is when bugs tend to appear.
    */
   lasting(least: number, most: number): number {
     return this.chance(3) ? this.electionTimeouts(0.5, 2.5) : this.between(least, most);
@@ -70,7 +70,7 @@ export class FaultContext {
     return Math.floor(this.cluster.electionTimeoutMs * (least + share * (most - least)));
   }
 
-  /** Cuts these directions, whatever else cuts them, until what it returns is called; a second call does nothing. */
+  /** Cuts these directions, independently of other cuts. Returns an idempotent function that heals them. */
   cut(directions: readonly Direction[]): () => void {
     const { links } = this.cluster;
     const reason = `fault ${this.number}`;
@@ -88,14 +88,14 @@ export class FaultContext {
     return must(items[this.below(items.length)], 'something to pick');
   }
 
-  /** The leader or any other, as likely. */
+  /** Picks the leader or another member with equal probability. */
   victim(members: readonly SimMember[]): SimMember | undefined {
     if (members.length === 0) return undefined;
     const { leader } = this.cluster;
     return leader !== undefined && members.includes(leader) && this.chance(2) ? leader : this.pick(members);
   }
 
-  /** As many as given, in random order. */
+  /** Picks `count` items in random order. */
   sample<T>(items: readonly T[], count: number): readonly T[] {
     const left = [...items];
     const taken: T[] = [];
@@ -108,11 +108,10 @@ export class FaultContext {
   }
 }
 
-/** A fault that has begun. */
 export interface BegunFault {
   /** What happened, for the story. */
   readonly text: string;
-  /** It ends by itself after so long; absent: it was over at once. */
+  /** The fault's duration. Absent for an instantaneous fault. */
   readonly forMs?: number;
   readonly mend?: () => void;
   /** It may be over earlier. */
@@ -121,9 +120,9 @@ export interface BegunFault {
 
 export interface FaultKind {
   readonly name: string;
-  /** What it is about: profiles weigh by it. */
+  /** Profiles weight faults by area. */
   readonly area: 'process' | 'network' | 'disk' | 'directory' | 'clock' | 'membership';
   readonly weight: number;
-  /** Undefined where it does not fit now. */
+  /** Returns undefined if the fault does not apply now. */
   begin(context: FaultContext): BegunFault | undefined;
 }

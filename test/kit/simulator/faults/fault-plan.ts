@@ -10,7 +10,7 @@ import { FaultContext, type FaultKind } from './fault-kinds.ts';
 export interface FaultMix {
   readonly count: number;
   readonly weights: { readonly [Area in FaultKind['area']]: number };
-  /** Only these, where it is given: a swarm draws it for each seed. */
+  /** If set, only these faults occur. The swarm profile draws the set for each seed. */
   readonly names?: ReadonlySet<string>;
   /** Kinds that only this profile has. */
   readonly extra?: readonly FaultKind[];
@@ -38,7 +38,7 @@ interface Active {
 
 const triesMax = 6;
 
-/** When the faults of a run come, whichever they will be; also of those that are left out. */
+/** The start times of a run's faults, including omitted ones. */
 export function faultTimes({
   seed,
   mix,
@@ -48,7 +48,7 @@ export function faultTimes({
   const times = new SeededRandom(seed);
   const spanMs = toMs - fromMs;
   return Array.from({ length: mix.count }, () => {
-    // In bursts: faults that meet find more than faults that follow each other.
+    // Use bursts: overlapping faults find more bugs than sequential ones.
     const inBurst = times.below('fault-burst', 3) === 0;
     return fromMs + (inBurst ? inOneBurst(times, spanMs) : times.below('fault-time', spanMs));
   });
@@ -62,8 +62,8 @@ function inOneBurst(times: SeededRandom, spanMs: number): number {
 }
 
 /**
- * The faults of one run. When each comes is drawn beforehand; which one it is, when it comes. Each has draws of its
- * own, so that one can be left out without changing the others.
+ * The faults of one run. Start times are drawn in advance, and each kind when its time comes. Each fault has its own
+ * random source, so it can be omitted without changing the others.
  */
 export class FaultPlan {
   readonly #options: FaultPlanOptions;
@@ -81,7 +81,7 @@ export class FaultPlan {
     this.#weightSum = this.#kinds.reduce((sum, kind) => sum + this.#weight(kind), 0);
   }
 
-  /** Names of those under way. */
+  /** The names of the active faults. */
   get active(): ReadonlySet<string> {
     return new Set([...this.#active.values()].map(({ name }) => name));
   }
@@ -94,7 +94,7 @@ export class FaultPlan {
     }
   }
 
-  /** Everything that was done is undone, as far as it can be. */
+  /** Heals all faults as far as possible. */
   mendAll(): void {
     for (const active of this.#active.values()) this.#end(active);
   }

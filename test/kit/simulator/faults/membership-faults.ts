@@ -2,14 +2,14 @@ import type { SimMember } from '../cluster/sim-cluster.ts';
 import { Operator } from '../operators/orders.ts';
 import type { BegunFault, FaultContext, FaultKind } from './fault-kinds.ts';
 
-/** As the front ends of a member tell it of a caller. */
+/** The caller details that a front end would supply. */
 const cause = { actor: 'anonymous', origin: 'operator:1', reason: 'as the run has it' };
-/** Members and those that wait to be taken in. */
+/** Includes members that are waiting to join. */
 const membersMax = 7;
 const membersUsual = 5;
 /** No operator wants fewer voters. */
 const votersMin = 3;
-/** Of the members that clients know from the beginning, so many stay: a minority of them may be away. */
+/** The minimum number of initial members to keep. Clients know those, and a minority may be down. */
 const firstMin = 2;
 
 function orderMs(context: FaultContext): number {
@@ -17,7 +17,7 @@ function orderMs(context: FaultContext): number {
   return 4_000 + context.below(8_000) + 4 * (member?.life?.replica?.electionTimeoutMs ?? 0);
 }
 
-/** Runs the work of an operator; what it has not done when its time is over, it leaves. */
+/** Runs an operator's task, which is abandoned at its deadline. */
 function begun(context: FaultContext, text: string, work: (operator: Operator) => Promise<unknown>): BegunFault {
   const forMs = orderMs(context);
   const operator = new Operator(context, forMs);
@@ -34,13 +34,13 @@ function begun(context: FaultContext, text: string, work: (operator: Operator) =
 const hasFormed = ({ cluster }: FaultContext): boolean =>
   cluster.members.every(({ formed, joins }) => formed || joins !== 'no');
 
-/** Most clusters stay smaller: a run costs as much as it has members. */
+/** Most clusters stay smaller, because a run's cost grows with its members. */
 const isFull = (context: FaultContext): boolean => {
   const { length } = context.cluster.members;
   return length >= membersMax || (length >= membersUsual && !context.chance(4));
 };
 
-/** Whom an operator may want to take out. */
+/** The members that an operator may remove. */
 function removable({ cluster }: FaultContext): readonly SimMember[] {
   const first = cluster.belonging.filter(({ id }) => cluster.firstIds.includes(id) && !cluster.leaving.has(id));
   return cluster.belonging.filter(({ id }) => {
@@ -52,7 +52,7 @@ function removable({ cluster }: FaultContext): readonly SimMember[] {
 const votersLeft = ({ cluster }: FaultContext): number =>
   cluster.membership.voters.filter((id) => !cluster.leaving.has(id)).length;
 
-/** Marks it as leaving until the order is over, and a while longer where nobody knows how it ends. */
+/** Marks the member as leaving until the operation ends, and a while longer if its outcome is unknown. */
 async function takesOut(context: FaultContext, member: SimMember, order: () => Promise<boolean>): Promise<boolean> {
   const { cluster, world } = context;
   cluster.leaving.add(member.id);
@@ -86,7 +86,7 @@ const transfer: FaultKind = {
   },
 };
 
-/** A leader hands over, and it or whom it hands over to dies in the midst of it. */
+/** The leader or the target crashes during a leadership transfer. */
 const transferDies: FaultKind = {
   name: 'order-transfer-dies',
   area: 'membership',
@@ -199,7 +199,7 @@ const remove: FaultKind = {
     const found = removable(context).filter((one) => !cluster.voters.includes(one) || votersLeft(context) > votersMin);
     const member = context.victim(found);
     if (!hasFormed(context) || member === undefined) return undefined;
-    // One that is dead already is taken out as well.
+    // Dead members get removed too.
     const isDead = context.chance(4);
     if (isDead) cluster.kill(member, false);
     const what = isDead ? ', which is dead,' : member === cluster.leader ? ', which leads,' : '';
@@ -216,7 +216,7 @@ const replace: FaultKind = {
     const { cluster } = context;
     const victim = context.victim(removable(context).filter((one) => cluster.membership.voters.includes(one.id)));
     if (!hasFormed(context) || victim === undefined || isFull(context)) return undefined;
-    // One replacement at a time: of those that do not come back a majority must be left.
+    // One replacement at a time, so that permanent failures leave a majority.
     if (cluster.leaving.size > 0 || cluster.members.some(({ held }) => held)) return undefined;
     const isDead = context.chance(2);
     if (isDead) {
@@ -234,7 +234,7 @@ const replace: FaultKind = {
         );
       });
       if (!isDead) return;
-      // Its machine is thrown away, or comes back one day and is told.
+      // Its machine is retired, or returns later and learns of its removal.
       if (isDone && context.chance(2)) cluster.retire(victim);
       else {
         victim.held = false;
@@ -244,7 +244,7 @@ const replace: FaultKind = {
   },
 };
 
-/** One comes and one goes at once. */
+/** One member joins while another leaves. */
 const exchange: FaultKind = {
   name: 'order-exchange',
   area: 'membership',
@@ -256,14 +256,14 @@ const exchange: FaultKind = {
     if (cluster.leaving.size > 0) return undefined;
     const comes = cluster.join('voter');
     return begun(context, `${comes.id} joins, and ${gone.id} is to be taken out at once`, async (operator) => {
-      // Among three it is for the cluster to have another one first.
+      // A cluster of three must gain a voter first.
       const hasEnough = (): boolean => votersLeft(context) > votersMin;
       if (await operator.until(hasEnough)) await removes(context, operator, gone);
     });
   },
 };
 
-/** The same order from several operators at once. */
+/** Several operators request the same operation at once. */
 const repeated: FaultKind = {
   name: 'order-repeated',
   area: 'membership',
@@ -279,7 +279,7 @@ const repeated: FaultKind = {
   },
 };
 
-/** In the midst of a change its leader dies, or is cut from others, as soon as the change has left it. */
+/** The leader crashes or is partitioned right after it sends a membership change. */
 const inTheMidst: FaultKind = {
   name: 'order-in-trouble',
   area: 'membership',

@@ -36,7 +36,7 @@ const isolateLeader = (context: FaultContext): Direction[] => {
   const id = leaderOrAny(context);
   return both([id], others(context, id));
 };
-/** It is heard no more, and hears everything; or the other way round. */
+/** The leader can receive but not send, or the reverse. */
 const muteLeader = (context: FaultContext): Direction[] => {
   const id = leaderOrAny(context);
   return others(context, id).map((other) => [id, other]);
@@ -52,13 +52,13 @@ const halves = (context: FaultContext): Direction[] => {
     context.cluster.ids.filter((id) => !minority.includes(id)),
   );
 };
-/** All but one lose each other; that one still reaches everybody. */
+/** All members are cut off from each other, except one that still reaches everybody. */
 const bridge = (context: FaultContext): Direction[] => {
   const middle = context.pick(context.cluster.ids);
   const ends = others(context, middle);
   return both(ends, ends).filter((pair, at, all) => all.findIndex(([a, b]) => a === pair[0] && b === pair[1]) === at);
 };
-/** The leader and one follower lose each other, a third reaches both. */
+/** The leader and one follower are cut off from each other. A third member reaches both. */
 const partial = (context: FaultContext): Direction[] => {
   const leader = leaderOrAny(context);
   return both([leader], [context.pick(others(context, leader))]);
@@ -75,7 +75,7 @@ const clientsAreMute = (context: FaultContext): Direction[] => {
   return context.clientHosts.map((host) => [id, host]);
 };
 
-/** Packets take longer, and not all as long. */
+/** Adds latency and jitter. */
 function slows(name: string, weight: number, slowMost: number, jitterMost: number) {
   const begin = (context: FaultContext): BegunFault => {
     const { links, ids } = context.cluster;
@@ -111,7 +111,7 @@ const resets: FaultKind = {
   },
 };
 
-/** One reset after the other: as a line that loses so much that connections do not live. */
+/** Repeated connection resets, as on a very lossy link. */
 const flapping: FaultKind = {
   name: 'flapping-link',
   area: 'network',
@@ -153,7 +153,7 @@ function replays(name: string, how: 'open' | 'later') {
   return { name, area: 'network', weight: 3, begin } satisfies FaultKind;
 }
 
-/** A name leads to another member than it should. */
+/** A name resolves to the wrong member. */
 const wrongMember: FaultKind = {
   name: 'wrong-member',
   area: 'network',
@@ -178,7 +178,7 @@ const wrongMember: FaultKind = {
   },
 };
 
-/** A name leads to a member of that name, but of another cluster. */
+/** A name resolves to a member with the same name in another cluster. */
 const wrongCluster: FaultKind = {
   name: 'wrong-cluster',
   area: 'network',
@@ -187,7 +187,7 @@ const wrongCluster: FaultKind = {
     const { cluster } = context;
     const [from, to] = context.sample(cluster.ids, 2);
     if (from === undefined || to === undefined || cluster.redirects.has(`${from} ${to}`)) return undefined;
-    // One that has not formed is right to stop where it finds a cluster that formed without it.
+    // A member that is still bootstrapping correctly stops if it finds a cluster that formed without it.
     if (cluster.members.some(({ life }) => life?.replica?.phase !== 'serving')) return undefined;
     const host = `foreign${context.number}`;
     const end = cluster.startForeign(to, host);

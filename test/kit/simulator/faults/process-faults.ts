@@ -16,7 +16,7 @@ function ends(name: string, weight: number, power: boolean, whom: (context: Faul
 const one = (context: FaultContext): readonly SimMember[] => context.sample(context.cluster.running, 1);
 const leader = ({ cluster }: FaultContext): readonly SimMember[] =>
   cluster.leader === undefined ? [] : [cluster.leader];
-/** All but the leader: what it sends lies in their sockets, neither acknowledged nor lost. */
+/** All members but the leader. Its messages wait in their sockets, neither acknowledged nor lost. */
 const followers = ({ cluster }: FaultContext): readonly SimMember[] =>
   cluster.leader === undefined ? [] : cluster.running.filter((member) => member !== cluster.leader);
 const most = (context: FaultContext): readonly SimMember[] => context.sample(context.cluster.running, context.majority);
@@ -36,7 +36,7 @@ function pauses(name: string, weight: number, whom: (context: FaultContext) => r
       text: `${members.map(({ id }) => id).join(', ')} ${stands} still for ${forMs} ms${part}`,
       forMs,
       mend: () => {
-        // A life that ended meanwhile has a successor, which does not stand still for it.
+        // A process that was restarted meanwhile is not paused by this fault.
         for (const [at, member] of members.entries()) if (member.life === lives[at]) cluster.thaw(member);
       },
     };
@@ -44,7 +44,7 @@ function pauses(name: string, weight: number, whom: (context: FaultContext) => r
   return { name, area: 'process', weight, begin } satisfies FaultKind;
 }
 
-/** The process dies at a named moment that it passes within the next seconds. */
+/** The process dies at a crash point that it passes within the next seconds. */
 const dieAtPoint: FaultKind = {
   name: 'die-at-point',
   area: 'process',
@@ -64,7 +64,7 @@ const dieAtPoint: FaultKind = {
   },
 };
 
-/** A leader dies when entries have just left it: they reach some, and it counts no answer. */
+/** A leader crashes right after sending entries. Some followers get them, but it counts no response. */
 const dieBehindSend: FaultKind = {
   name: 'die-behind-send',
   area: 'process',
@@ -90,7 +90,7 @@ const dieBehindSend: FaultKind = {
   },
 };
 
-/** SIGTERM, and a start some time later; as the other version, where there are two. */
+/** SIGTERM and a delayed restart, on the other version if the run has two. */
 const restart: FaultKind = {
   name: 'restart',
   area: 'process',
@@ -109,7 +109,7 @@ const restart: FaultKind = {
   },
 };
 
-/** One after the other is told to end and starts again: an upgrade, where they began as an older version. */
+/** Restarts the members gracefully, one at a time. This upgrades them if they started on an older version. */
 export const rollingRestart: FaultKind = {
   name: 'rolling-restart',
   area: 'process',

@@ -1,6 +1,6 @@
 import type { FaultKind } from './fault-kinds.ts';
 
-/** By a number of the key alone: instances that register meanwhile may be among them. */
+/** Depends only on a hash of the key, so instances that register later may be affected too. */
 function shareOf(key: string, salt: number): number {
   let sum = salt;
   for (const letter of key) sum = (sum * 31 + letter.charCodeAt(0)) % 9_973;

@@ -1,6 +1,6 @@
 import type { Model, Operation } from './types.ts';
 
-/** What a state may become by one operation: all of it, also what happens by itself before. */
+/** All states that one operation can lead to, including spontaneous changes before it. */
 export type Successors<Input, Output, State> = (
   state: State,
   input: Input,
@@ -17,8 +17,8 @@ export function successorsOf<Input, Output, State>(
 }
 
 /**
- * The simplest second version of the checker, for one key and few operations: every order of the answered operations,
- * with every choice of the open ones at every place, tried to its end.
+ * A brute-force reference checker for one key and few operations. It tries every order of the completed operations,
+ * with every choice of open ones at every position.
  */
 export function isOrderable<Input, Output, State>(
   operations: readonly Operation<Input, Output>[],

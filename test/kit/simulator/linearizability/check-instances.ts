@@ -14,8 +14,8 @@ import {
 } from './types.ts';
 
 /**
- * checkLinearizable for the instances of Rollcall: uses what reads tell of operations that were never answered, so that
- * many of these cost little. Operations are told as they came.
+ * checkLinearizable for Rollcall's instances. It infers the outcomes of open operations from reads, which makes them
+ * cheap. The verdict shows the original operations.
  */
 export function checkInstances(
   history: readonly InstanceOperation[],

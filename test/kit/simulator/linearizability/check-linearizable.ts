@@ -6,11 +6,11 @@ import { defaultLimits, type Effort, type Limits, type Model, type Operation, ty
 type Unknown<Input, Output> = Extract<Verdict<Input, Output>, { ok: 'unknown' }>;
 
 /**
- * Whether there is one order of the operations, key by key, that the model allows and in which each takes effect
- * between its start and its end. Operations without an answer may be anywhere behind their start, or nowhere.
+ * Checks for each key that the model allows an order in which every operation takes effect between its start and end.
+ * An operation without a response may take effect at any time after its start, or never.
  *
- * A key that would cost more than the limits allow is given up; the others are still looked at, and a wrong one among
- * them is told first. Throws HistoryError where the history contradicts itself. Pure.
+ * A key that exceeds the limits is abandoned. The others are still checked, and a violation among them takes
+ * precedence. Throws HistoryError for a malformed history. Pure.
  */
 export function checkLinearizable<Input, Output, State>(
   history: readonly Operation<Input, Output>[],

@@ -1,7 +1,7 @@
 import { unreachable } from '../../../../src/base/assert.ts';
 import type { InstanceInput, InstanceOutput, Lifetime, RegisterCondition } from './types.ts';
 
-/** An operation on an instance, for a person. */
+/** Formats an operation on an instance. */
 export function describeInstance(input: InstanceInput, output: InstanceOutput | undefined): string {
   return `${describeInput(input)} -> ${output === undefined ? 'unknown' : describeOutput(output)}`;
 }

@@ -1,9 +1,9 @@
 import type { Operation } from './types.ts';
 
 /**
- * The starts and ends of the answered operations of one key that are not ordered yet, in the order of time; at one
- * instant starts come first, so that operations which touch overlap. A doubly linked list: an operation is taken out
- * and put back where it was in constant time, as long as what was taken out last is put back first.
+ * The starts and ends of one key's completed, unordered operations, sorted by time. Starts come first in a tie, so
+ * touching operations overlap. The list is doubly linked: removing and reinserting an operation takes constant time, in
+ * LIFO order.
  */
 export class EventList {
   readonly #count: number;
@@ -11,7 +11,7 @@ export class EventList {
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
 
-  /** @param operations Answered ones, in the order of their starts. */
+  /** @param operations Completed operations, sorted by start. */
   constructor(operations: readonly Operation<unknown, unknown>[]) {
     const count = operations.length;
     this.#count = count;

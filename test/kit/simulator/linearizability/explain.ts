@@ -9,7 +9,7 @@ interface Stuck<Input, Output, State> {
   readonly state: State;
 }
 
-/** What cannot be, in lines for a person: the end of the longest order found, and what does not fit behind it. */
+/** Explains a violation: the end of the longest order found, and the operations that cannot follow it. */
 export function explain<Input, Output, State>(
   key: string,
   { ordered, stuck, state }: Stuck<Input, Output, State>,

@@ -6,9 +6,9 @@ import type { InstanceInput, InstanceOperation, InstanceOutput, Lifetime } from 
 export interface HistoryPlan {
   readonly operations: number;
   readonly keys: number;
-  /** Of each key, one operation after the other each: so many are under way at once at the most. */
+  /** Each client is sequential, so this limits the concurrent operations per key. */
   readonly clientsPerKey: number;
-  /** Of a hundred operations, so many are never answered; half of these take effect, some of them late. */
+  /** The percentage of operations without a response. Half of them take effect, some late. */
   readonly openPercent: number;
 }
 
@@ -17,7 +17,7 @@ export interface GeneratedHistory {
   readonly revisions: readonly RevisionOperation[];
 }
 
-/** What a client is about to do; what it asks is chosen when it takes effect, from what its client then knows. */
+/** A scheduled operation. Its input is chosen when it takes effect, from what its client knows then. */
 interface Turn {
   readonly client: string;
   readonly key: string;
@@ -38,8 +38,8 @@ const lateMs = 5_000;
 const leaseEndPercent = 2;
 
 /**
- * A history of a registry that keeps its promises: clients of many keys against the simplest sequential registry, with
- * lost answers, late effects and leases that end. Linearizable by the way it is made.
+ * Generates a history that is linearizable by construction: clients of many keys against the sequential reference
+ * model, with lost responses, late effects and lease expiries.
  */
 export function generateHistory(plan: HistoryPlan, random: Random): GeneratedHistory {
   const registry = new PlainRegistry(random);
@@ -85,7 +85,7 @@ function turnsOf({ operations, keys, clientsPerKey, openPercent }: HistoryPlan, 
     const effect = start + random.below('effect', isOpen ? lateMs : spanMs);
     const until = (isOpen ? start : effect) + random.below('answer', spanMs);
     const [end, isVoid] = isOpen ? [Infinity, random.below('void', 2) === 0] : [until, false];
-    // A client of which an answer is lost goes on after its patience; what it asked may take effect behind that.
+    // After a lost response, the client times out and continues. Its request may take effect later.
     free[client] = until + 1;
     turns.push({ client: `client-${client}`, key: `key-${client % keys}`, start, effect, end, isVoid });
   }
@@ -95,7 +95,7 @@ function turnsOf({ operations, keys, clientsPerKey, openPercent }: HistoryPlan, 
 class PlainRegistry {
   readonly #random: Random;
   readonly #instances = new Map<string, Instance>();
-  /** By client: the incarnation it was last told of its key. */
+  /** By client: the last incarnation of its key that it saw. */
   readonly #known = new Map<string, number>();
   #revision = 0;
   #content = 0;

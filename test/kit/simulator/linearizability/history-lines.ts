@@ -51,7 +51,7 @@ const operation = z.strictObject({
   output: output.nullable(),
 });
 
-/** A history as JSON, one operation a line, for other checkers and for a person; JSON has no Infinity: null. */
+/** Writes a history as JSON lines, one per operation, for people and other checkers. Infinity becomes null. */
 export function writeHistory(history: readonly InstanceOperation[]): string {
   return history
     .map(({ end, output: answer, ...rest }) =>
@@ -61,7 +61,7 @@ export function writeHistory(history: readonly InstanceOperation[]): string {
     .join('');
 }
 
-/** What writeHistory wrote. Throws HistoryError naming the line. */
+/** Parses the output of writeHistory. Throws a HistoryError that names the line. */
 export function readHistory(text: string): readonly InstanceOperation[] {
   return text.split('\n').flatMap((line, index) => (line === '' ? [] : [readLine(line, index + 1)]));
 }

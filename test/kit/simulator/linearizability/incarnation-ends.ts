@@ -3,11 +3,11 @@ import type { InstanceOperation } from './types.ts';
 
 interface Seen {
   readonly incarnation: number;
-  /** By then this one or a later one was there. */
+  /** The time by which this incarnation or a later one existed. */
   end: number;
 }
 
-/** By when each incarnation of each key was certainly followed by another. */
+/** The time by which each incarnation of each key was certainly superseded. */
 export class IncarnationEnds {
   /** By key, incarnations ascending; ends ascend too. */
   readonly #seen = new Map<string, readonly Seen[]>();
@@ -29,7 +29,7 @@ export class IncarnationEnds {
     }
   }
 
-  /** The operation, told to be over by when what it asks for was certainly gone. */
+  /** Bounds the operation by the time at which its target incarnation was certainly gone. */
   bounded(operation: InstanceOperation): InstanceOperation {
     const incarnation = operation.end === Infinity ? askedIncarnation(operation) : 0;
     if (incarnation === 0) return operation;
@@ -50,7 +50,7 @@ export class IncarnationEnds {
   }
 }
 
-/** The one incarnation in whose presence the operation has an effect; 0: it may have one in any other. */
+/** The only incarnation on which the operation has an effect. 0: any. */
 function askedIncarnation({ input }: InstanceOperation): number {
   switch (input.kind) {
     case 'register':

@@ -21,17 +21,16 @@ type Deregister = Extract<InstanceInput, { kind: 'deregister' }>;
 type Answer<Kind extends InstanceOutput['kind']> = Extract<InstanceOutput, { kind: Kind }>;
 
 /**
- * What Rollcall promises of one instance (namespace, service, id), whatever it is made of: registrations with and
- * without conditions, updates and removals of an incarnation, sessions that hold and lose it, and leases that end at
- * any time.
+ * The sequential specification of one instance (namespace, service, id): conditional and unconditional registrations,
+ * updates and removals of an incarnation, sessions that hold and lose it, and leases that expire at any time.
  *
- * The end of a lease is no operation. A state with a lease stands for both, there and gone by itself, until an answer
- * tells: an instance may so vanish only where it was registered with one, and what was seen gone does not come back. In
- * the same way the incarnation of a registration whose answer was lost is open until one is seen.
+ * Lease expiry is not an operation. A leased state means "present or expired" until a response decides. So only a
+ * leased instance may vanish, and it never reappears once it was seen gone. Likewise, the incarnation of a registration
+ * whose response was lost is unknown until it is seen.
  *
- * What a session lost is kept only of those that ask for a restore somewhere in the history: of the others nobody can
- * tell, and each state that is told apart costs time. More than 1,000 instances that one session has lost are not
- * foreseen: it may then be refused what it never had.
+ * Losses are tracked only for sessions that request a restore in the history: other losses are unobservable, and each
+ * distinct state costs time. The model does not cover a session that has lost over 1,000 instances, whose restores may
+ * be rejected for instances that it never held.
  */
 export function instanceModelFor(
   history: readonly Pick<InstanceOperation, 'input'>[],
@@ -81,9 +80,9 @@ function register(
 }
 
 /**
- * After it took effect, over what is not told. What is there and may be gone is gone where that is needed.
+ * The state after a registration when it is unknown what it replaced. Assumes an expiry if one is possible and needed.
  *
- * @param incarnation 0: not told either.
+ * @param incarnation 0: also unknown.
  */
 function registerUntold(state: InstanceState, input: Register, incarnation: number): InstanceState | undefined {
   const { condition } = input;
@@ -132,7 +131,7 @@ function registered(
   }
 }
 
-/** Whether the condition lets it be registered at all, over nothing or over something. */
+/** Whether the condition allows the registration, with or without an existing instance. */
 function isAllowedStart(state: InstanceState, input: Register, replaced: boolean): boolean {
   const { condition, lifetime } = input;
   switch (condition.kind) {
@@ -147,7 +146,7 @@ function isAllowedStart(state: InstanceState, input: Register, replaced: boolean
     case 'restore': {
       const session = sessionOf(lifetime);
       if (state.lostBy.includes(session)) return false;
-      // What it holds already, with the same content, stays as it is.
+      // An instance that the session already holds with the same content is kept.
       return !replaced || !(state.present?.session === session && isSameContent(state.present.content, input.content));
     }
     default:
@@ -195,7 +194,7 @@ function restoreRefused(
   const { present } = state;
   if (present === undefined || current === 0) return overNothing;
   if (present.session === session && isSameContent(present.content, input.content)) return overNothing;
-  // What was lost is refused whatever is there.
+  // Restoring a lost instance is always rejected.
   return isLost || ownIncarnation === 0 ? there(state, current) : another(state, ownIncarnation, current);
 }
 
@@ -207,7 +206,7 @@ function update(state: InstanceState, input: Update, output: InstanceOutput | un
   if (found === undefined || found.present.lease === 'ended') return undefined;
   const isChanged = !isSameContent(found.present.content, content);
   if (output !== undefined && output.changed !== isChanged) return undefined;
-  // Without an answer only a change is worth a step.
+  // Without a response, only a change is worth a step.
   if (output === undefined && !isChanged) return undefined;
   return isChanged ? { ...found, present: { ...found.present, content } } : found;
 }
@@ -237,7 +236,7 @@ function deregister(
   const found = held(state, input);
   if (found === undefined) return undefined;
   const lostBy = lost(found, input.session);
-  // What may be gone by itself needs no removal of which nobody was told, and no session lost anything by it.
+  // Skip an unacknowledged removal if expiry can explain it and no session lost the instance.
   if (output === undefined && mayBeGone(state) && lostBy === found.lostBy) return undefined;
   return { floor: found.floor, lostBy, present: undefined };
 }
@@ -249,7 +248,7 @@ function read(state: InstanceState, output: InstanceOutput): InstanceState | und
   return bound(state, present, output.incarnation);
 }
 
-/** The state where what is there is what an update or deregister means; undefined where it is not. */
+/** The state in which the target of an update or deregister is present, or undefined if that is impossible. */
 function held(
   state: InstanceState,
   { kind, incarnation, session }: Update | Deregister,
@@ -260,7 +259,7 @@ function held(
   return isAny ? { ...state, present } : bound(state, present, incarnation);
 }
 
-/** The state where what is there is not what an update or deregister means. */
+/** The state in which the target of an update or deregister is not present. */
 function notHeld(
   state: InstanceState,
   { kind, incarnation, session }: Update | Deregister,
@@ -271,14 +270,14 @@ function notHeld(
   return isAny ? undefined : another(state, incarnation, current);
 }
 
-/** The state where something is there, this one if it is said which. */
+/** The state in which an instance is present, with incarnation `current` if given. */
 function there(state: InstanceState, current: number | undefined): InstanceState | undefined {
   const { present } = state;
   if (present === undefined) return undefined;
   return current === undefined ? state : bound(state, present, current);
 }
 
-/** The state where something is there that is not this incarnation. */
+/** The state in which a different incarnation is present. */
 function another(state: InstanceState, incarnation: number, current: number | undefined): InstanceState | undefined {
   const { present } = state;
   if (present === undefined || current === incarnation) return undefined;
@@ -300,7 +299,7 @@ function startedOver(
   return before === undefined ? undefined : started(before, input, incarnation);
 }
 
-/** A new incarnation over whatever is there; 0: not known which. */
+/** Replaces any present instance with a new incarnation. 0: unknown. */
 function started(
   state: InstanceState,
   { content, lifetime }: Register,

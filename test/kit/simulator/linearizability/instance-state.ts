@@ -1,4 +1,4 @@
-/** Stands for the content of one write each that nobody read: it is like no other, and none of them matters. */
+/** A placeholder for unique content that nobody read. It equals no other content. */
 export const unreadContent = 0;
 
 /** Whether two writes have the same content. */
@@ -6,19 +6,19 @@ export function isSameContent(one: number, other: number): boolean {
   return one === other && one !== unreadContent;
 }
 
-/** What an instance that is there is known to be. */
+/** The known properties of a present instance. */
 export interface PresentInstance {
-  /** 0: not known yet, since the answer to its registration was lost. It is above the floor then. */
+  /** 0: unknown, because the registration's response was lost. It is then above `floor`. */
   readonly incarnation: number;
   readonly content: number;
   /**
-   * none: it stays. live: it is there, or its lease has ended and it is gone; nothing that was seen tells which.
-   * ended: its lease has ended, and it is gone or about to be removed.
+   * `none`: persistent. `live`: present or expired, and no observation shows which. `ended`: the lease has ended, and
+   * the instance is gone or about to be removed.
    */
   readonly lease: 'none' | 'live' | 'ended';
-  /** '' where it is no session's. */
+  /** '' if no session holds it. */
   readonly session: string;
-  /** What the incarnation is not, above the floor and while it is not known. Ascending. */
+  /** The values above `floor` that an unknown incarnation cannot have. Ascending. */
   readonly excluded: readonly number[];
 }
 
@@ -33,7 +33,7 @@ export interface InstanceState {
 
 export const emptyInstance: InstanceState = { floor: 0, lostBy: [], present: undefined };
 
-/** The state where this is the incarnation of what is there; undefined where it cannot be. */
+/** Narrows the state to this incarnation. Returns undefined if that is impossible. */
 export function bound(
   state: InstanceState,
   present: PresentInstance,
@@ -46,7 +46,7 @@ export function bound(
   return { ...state, floor: incarnation, present: { ...present, incarnation, excluded: [] } };
 }
 
-/** The state where this is not the incarnation of what is there; undefined where it is. */
+/** Narrows the state to any other incarnation. Returns undefined if that is impossible. */
 export function excluding(
   state: InstanceState,
   present: PresentInstance,
@@ -58,12 +58,12 @@ export function excluding(
   return { ...state, present: { ...present, excluded } };
 }
 
-/** Whether what was there may be gone by itself. */
+/** Whether the instance may have expired. */
 export function mayBeGone({ present }: InstanceState): boolean {
   return present === undefined || present.lease !== 'none';
 }
 
-/** The state where nothing is there (any more); undefined where something must be. */
+/** Narrows the state to an absent instance. Returns undefined if it must be present. */
 export function gone(state: InstanceState): InstanceState | undefined {
   if (!mayBeGone(state)) return undefined;
   return { floor: state.floor, lostBy: state.lostBy, present: undefined };

@@ -20,20 +20,19 @@ const impossible = -1;
 const none = -1;
 
 /**
- * Looks for an order of the operations of one key: Wing and Gong's search, with Lowe's memory of the configurations
- * that led nowhere. Depth first over the list of events: whatever started before the first end may come next.
+ * Searches for a linearization of one key, using Wing and Gong's algorithm with Lowe's cache of failed configurations.
+ * It is depth-first over the event list: any operation that started before the first end may come next.
  *
- * Answered operations are tried before open ones, and an open one only where it makes a difference: it changes the
- * state, and what is ordered behind it would end otherwise without it. None has to be ordered at all. A history with
- * many of them so costs about their number a step, and not the number of their subsets.
+ * Completed operations are tried first. Open ones are optional, and are tried only if they change the state and the
+ * result of the next operation. The cost of a step is therefore about linear in their number, not exponential.
  */
 export class KeySearch<Input, Output, State> {
   readonly #model: Model<Input, Output, State>;
   readonly #limits: Limits;
-  /** Answered ones first, then open ones, each in the order of their starts. */
+  /** Completed operations first, then open ones, each sorted by start. */
   readonly #operations: readonly Operation<Input, Output>[];
   readonly #closedTotal: number;
-  /** Times of the operations, where the search reads them most. */
+  /** The operations' times, copied for fast access. */
   readonly #starts: Float64Array;
   readonly #ends: Float64Array;
   readonly #latests: Float64Array;
@@ -44,11 +43,11 @@ export class KeySearch<Input, Output, State> {
   readonly #path: SearchPath;
   /** Open operations that the path has used up. */
   readonly #used: Uint8Array;
-  /** By open operation: the one before it that asked the very same, with as much time for it; or itself. */
+  /** For each open operation: the previous one with the same input and at least as much time, or itself. */
   readonly #twins: Int32Array;
   #longest: { readonly order: readonly number[]; readonly closedCount: number; readonly state: number };
   #steps = 0;
-  /** The limit that was reached: from then on nothing that was found, or not found, counts. */
+  /** The limit that was reached. Once it is set, the search result is invalid. */
   #spent: keyof Limits | undefined;
 
   /** @param operations All of one key, in any order. */
@@ -88,7 +87,7 @@ export class KeySearch<Input, Output, State> {
     return { kind: 'ok' };
   }
 
-  /** Orders the candidate next, unless that cannot be or leads nowhere that was not looked at. */
+  /** Appends the candidate to the order, unless it is invalid or leads to a visited configuration. */
   #goOn(candidate: number): boolean {
     const { now } = this.#path;
     const state = this.#step(now.state, candidate);
@@ -97,7 +96,7 @@ export class KeySearch<Input, Output, State> {
     if (!isClosed && state === now.state) return false;
     const last = this.#path.last();
     const isBehindOpen = last !== undefined && !this.#isClosed(last.operation);
-    // The open one before it makes no difference to this one: the order without it can do all that this one can.
+    // The preceding open operation does not affect this one, so the order without it covers this case.
     if (isBehindOpen && this.#step(last.before.state, candidate) === state) return false;
 
     const closedSet = isClosed ? this.#sets.add(now.closedSet, candidate) : now.closedSet;
@@ -112,7 +111,7 @@ export class KeySearch<Input, Output, State> {
     return true;
   }
 
-  /** Takes the last one back; returns the candidate that follows it. */
+  /** Backtracks one step and returns the next candidate. */
   #goBack(): number {
     const { closedCount, state } = this.#path.now;
     if (closedCount > this.#longest.closedCount) {
@@ -148,8 +147,8 @@ export class KeySearch<Input, Output, State> {
   }
 
   /**
-   * The first open operation from this one on that is not used up and began before the first end. Of several that ask
-   * the same the one that began first is taken first: it can do all that the others can.
+   * The first unused open operation from `from` on that began before the first end. Among those with equal input, the
+   * earliest is used first, because it can stand in for the others.
    */
   #nextOpen(from: number): number {
     const ending = this.#events.firstEnd();

@@ -3,16 +3,15 @@ import { PairTable } from './pair-table.ts';
 export const emptySet = 0;
 
 /**
- * Sets of operations as numbers: equal sets have the same number, so that comparing and remembering one costs as much
- * as an integer. A set is a list from its largest member down, and shares its tail with others: an operation is added
- * close to the end of what came before it, so that a set costs a few nodes and not its length.
+ * Interns sets of operations as integers, so that they are cheap to compare and store. A set is a descending list that
+ * shares its tail with other sets. New members are usually near the head, so a set costs only a few nodes.
  */
 export class OperationSets {
   /** (set of the smaller members, largest member). */
   readonly #nodes = new PairTable();
   readonly #lifted: number[] = [];
 
-  /** The set with this member more; it must not be in it. */
+  /** Returns the set plus `member`, which must not be in it. */
   add(set: number, member: number): number {
     const lifted = this.#lifted;
     let rest = set;

@@ -3,8 +3,8 @@ import { assert } from '../../../../src/base/assert.ts';
 const firstSlots = 64;
 
 /**
- * Numbers pairs of integers of [0, 2^31) in the order in which they come: 1, 2, 3... An open hash table in typed
- * arrays: 12 to 24 bytes a pair, and exact, as a table of hashes alone would not be.
+ * Interns pairs of integers in [0, 2^31) as 1, 2, 3... It is an open-addressing hash table in typed arrays, with 12 to
+ * 24 bytes per pair. It stores the pairs, not just hashes, so it is exact.
  */
 export class PairTable {
   /** 0: free; otherwise the number of the pair. */
@@ -17,7 +17,7 @@ export class PairTable {
     return this.#size;
   }
 
-  /** The number of this pair, a new one where it has none: then `size` has risen. */
+  /** Returns the pair's number. A new pair increases `size`. */
   intern(first: number, second: number): number {
     const mask = this.#slots.length - 1;
     let slot = hashOf(first, second) & mask;
@@ -59,7 +59,7 @@ export class PairTable {
   }
 }
 
-/** A copy of this length, zeros behind what was there. */
+/** Returns a copy, padded with zeros to this length. */
 export function grown(numbers: Int32Array<ArrayBuffer>, length: number): Int32Array<ArrayBuffer> {
   const longer = new Int32Array(length);
   longer.set(numbers);

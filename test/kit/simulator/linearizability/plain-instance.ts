@@ -1,7 +1,7 @@
 import { unreachable } from '../../../../src/base/assert.ts';
 import type { InstanceInput, InstanceOutput } from './types.ts';
 
-/** One instance as it is, with nothing left open: the second version of what the instance model says. */
+/** A fully known instance state: the reference for the instance model. */
 export interface PlainInstance {
   readonly floor: number;
   readonly lostBy: readonly string[];
@@ -18,14 +18,14 @@ export const plainNothing: PlainInstance = { floor: 0, lostBy: [] };
 type Register = Extract<InstanceInput, { kind: 'register' }>;
 type Applied = readonly [InstanceOutput, PlainInstance];
 
-/** What may happen by itself, once, to an instance with a lease. */
+/** The states that one step of lease expiry can lead to. */
 export function byItself(state: PlainInstance): readonly PlainInstance[] {
   const { there, floor, lostBy } = state;
   if (there === undefined || there.lease === 'none') return [state];
   return [state, { ...state, there: { ...there, lease: 'ended' } }, { floor, lostBy }];
 }
 
-/** @param incarnation What a registration gets. */
+/** @param incarnation The incarnation to assign to a registration. */
 export function applyPlain(state: PlainInstance, input: InstanceInput, incarnation: number): Applied {
   const { there } = state;
   switch (input.kind) {

@@ -4,7 +4,7 @@ import type { TextInput, TextOutput } from './text-model.ts';
 
 type Call<Input, Output> = Omit<Operation<Input, Output>, 'output'>;
 
-/** Puts the lines of starts and ends together; the time is the number of the line. */
+/** Pairs start and end lines. Line numbers serve as times. */
 class LineHistory<Input, Output> {
   readonly #calls = new Map<string, Call<Input, Output>>();
   readonly #done: Operation<Input, Output>[] = [];

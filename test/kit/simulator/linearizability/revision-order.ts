@@ -1,30 +1,30 @@
 import { HistoryError } from './types.ts';
 
 /**
- * One answer that says a revision, of any key or many. A batch, or a write of a session, is one. Refused writes and
- * those that changed nothing are reads here: they say the revision as of which they were decided.
+ * One response with a revision, for any number of keys. A batch or a session write is one operation. Rejected and no-op
+ * writes count as reads of the revision at which they were decided.
  */
 export interface RevisionOperation {
   readonly client: string;
-  /** As in Operation. A change whose answer was lost may be here, its end Infinity, where its revision is known. */
+  /** As in Operation. A change with a lost response but a known revision may be included, with an end of Infinity. */
   readonly start: number;
   readonly end: number;
   readonly revision: number;
   /**
-   * change: made exactly this revision. read: linearizable, as of this revision. stale: of whatever age; it is only
-   * never of a change that began later.
+   * `change`: created this revision. `read`: linearizable at this revision. `stale`: of any age, but never includes a
+   * change that began later.
    */
   readonly kind: 'change' | 'read' | 'stale';
-  /** Only shown. */
+  /** For display only. */
   readonly text: string;
 }
 
 export type RevisionRule =
   /** Two changes have one revision. */
   | 'unique'
-  /** What began after an answer changed the registry at no higher revision. */
+  /** A change that began after a response did not get a higher revision. */
   | 'change-after'
-  /** What began after an answer read an older revision. */
+  /** A read that began after a response returned an older revision. */
   | 'read-after'
   /** A client was shown an older revision than before. */
   | 'back';
@@ -40,17 +40,13 @@ export type RevisionVerdict =
     };
 
 export interface RevisionOptions {
-  /**
-   * Whether stale answers must not go back either for the client that got them, as with one that asks each time for the
-   * revision it had (`min_revision`). Default: only the others.
-   */
+  /** Whether a client's stale reads must be monotonic too, as when it always sends `min_revision`. Default: false. */
   readonly staleNeverBack?: boolean;
 }
 
 /**
- * Whether the revisions agree with real time, over all keys: strict serializability without a search. Sorts and looks
- * once at each operation; operations that touch at one instant overlap. Throws HistoryError where times or revision
- * of one cannot be. Pure.
+ * Checks that revisions agree with real time across all keys: strict serializability by a sort and one pass, without a
+ * search. Touching operations overlap. Throws HistoryError for invalid times or revisions. Pure.
  */
 export function checkRevisionOrder(
   history: readonly RevisionOperation[],
@@ -61,7 +57,7 @@ export function checkRevisionOrder(
   const breach =
     twiceMade(history) ??
     realTimeBreach(history) ??
-    // Between one client's answers nothing is changed by what another is shown: each is a history by itself.
+    // Monotonicity is per client, so each client's history is checked separately.
     firstBreach(clientsOf(history.filter(isRevised)), backBreach);
   return breach ?? { ok: true };
 }
@@ -99,7 +95,7 @@ function backBreach(answers: readonly RevisionOperation[]): Breach | undefined {
   return sweep(answers, (highest, { revision }) => (revision < highest.revision ? 'back' : undefined));
 }
 
-/** Shows each operation, by its start, the highest revision that was answered before it began. */
+/** Visits the operations in start order, each with the highest revision returned before it began. */
 function sweep(
   history: readonly RevisionOperation[],
   judge: (highest: RevisionOperation, operation: RevisionOperation) => RevisionRule | undefined,
@@ -117,7 +113,7 @@ function sweep(
   return undefined;
 }
 
-/** Also of Infinity and itself, whose difference is no number. */
+/** Avoids subtraction, because Infinity - Infinity is NaN. */
 function compare(one: number, other: number): number {
   if (one === other) return 0;
   return one < other ? -1 : 1;

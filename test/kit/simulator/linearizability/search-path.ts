@@ -1,24 +1,24 @@
 import { must } from '../../../../src/base/assert.ts';
 import { emptySet } from './operation-sets.ts';
 
-/** A configuration: what is behind an order that was tried. */
+/** The search state after a partial order. */
 interface Configuration {
   readonly state: number;
   readonly closedSet: number;
   readonly openSet: number;
-  /** Answered operations in the order. */
+  /** The number of completed operations in the order. */
   readonly closedCount: number;
-  /** Of all operations in the order; what certainly took effect before cannot come any more. */
+  /** The latest start in the order. An operation that certainly took effect earlier can no longer follow. */
   readonly lastStart: number;
 }
 
-/** One operation that was ordered, and what was there before it. */
+/** An ordered operation and the configuration before it. */
 export interface PathStep {
   readonly operation: number;
   readonly before: Configuration;
 }
 
-/** Where a search is: the order tried, and the configuration behind it. */
+/** The current partial order and its resulting configuration. */
 export class SearchPath {
   readonly #steps: PathStep[] = [];
   #now: Configuration;
@@ -48,7 +48,6 @@ export class SearchPath {
     this.#now = now;
   }
 
-  /** Takes the last one back, and returns it. */
   pop(): number {
     const { operation, before } = must(this.#steps.pop(), 'step');
     this.#now = before;

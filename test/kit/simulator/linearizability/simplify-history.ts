@@ -10,12 +10,11 @@ interface Trace {
 }
 
 /**
- * A new operation for each one of the history, which allow the same orders but have less left open.
+ * Returns an equivalent history with fewer unknowns, with one new operation for each original.
  *
- * A content that one operation alone wrote, and that was read, shows that this operation took effect before the end of
- * the first such read: a lost answer is no longer unknown, and of a registration the incarnation is told too. A content
- * that one operation alone wrote and that nobody read may be any content: lost answers so become alike. What asks for
- * one incarnation has no effect once a later one was seen.
+ * If unique content was read, its write took effect before the first such read ended. That resolves a lost response,
+ * and a registration's incarnation. Unique content that nobody read is interchangeable, which makes open writes equal.
+ * An operation on one incarnation has no effect once a later one was seen.
  */
 export function simplifyHistory(history: readonly InstanceOperation[]): readonly InstanceOperation[] {
   const traces = new Map<string, Map<number, Trace>>();
@@ -55,7 +54,7 @@ function simplified(operation: InstanceOperation, { readEnd, incarnation }: Trac
   const { input, start, end } = operation;
   if (input.kind !== 'register' && input.kind !== 'update') return { ...operation };
   if (readEnd === Infinity) return { ...operation, input: { ...input, content: unreadContent } };
-  // A read that ended before the write began shows what cannot be: the search will say so.
+  // A read that ended before the write began is a violation, which the search will report.
   if (end !== Infinity || readEnd < start) return { ...operation };
   const output =
     input.kind === 'register'

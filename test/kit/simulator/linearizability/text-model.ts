@@ -8,7 +8,7 @@ export type TextInput =
 
 export type TextOutput = { readonly kind: 'text'; readonly text: string } | { readonly kind: 'done' };
 
-/** A text under a key, empty at first, which is put, prolonged and read. */
+/** A string per key, initially empty, with put, append and get. */
 export const textModel: Model<TextInput, TextOutput, string> = {
   initial: () => '',
   step(state, input, output) {

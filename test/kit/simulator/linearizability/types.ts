@@ -1,22 +1,22 @@
 /**
- * One operation of a history on one key. What certainly had no effect (refused before it was proposed, a read that
- * failed) is left out by whoever writes the history.
+ * One operation on one key. The recorder omits operations that certainly had no effect, such as failed reads and writes
+ * rejected before they were proposed.
  */
 export interface Operation<Input, Output> {
-  /** Who asked; only shown. */
+  /** The caller, for display only. */
   readonly client: string;
   /** Keys are independent of one another: each is checked by itself. */
   readonly key: string;
   /**
-   * When it was asked and when it was answered, on one clock for the whole history: virtual milliseconds, or the number
-   * of a line. An operation that begins at the very instant at which another ends overlaps it. The end is Infinity
-   * where the outcome is unknown: it may take effect at any time after its start, or never.
+   * The request and response times, on one clock for the whole history: virtual milliseconds or line numbers. Touching
+   * operations overlap. `end` is Infinity if the outcome is unknown: the operation may take effect at any time after
+   * its start, or never.
    */
   readonly start: number;
   readonly end: number;
   /**
-   * With an end of Infinity: it has taken effect by this time or never does, and what begins later comes behind it.
-   * Whoever writes the history and knows it saves the search much. Left out: at any time.
+   * For an unknown outcome, the time by which the operation takes effect, if it ever does. This makes the search much
+   * cheaper. Default: no bound.
    */
   readonly latest?: number;
   readonly input: Input;
@@ -24,15 +24,15 @@ export interface Operation<Input, Output> {
   readonly output: Output | undefined;
 }
 
-/** What one key does when its operations come one after the other. Pure. */
+/** The sequential specification of one key. Pure. */
 export interface Model<Input, Output, State> {
   initial(): State;
   /**
-   * The state after `input` was answered by `output` in `state`; undefined where that cannot be. Without an output: the
-   * state after it took effect, and undefined where it can have none.
+   * Returns the state after `input` produced `output`, or undefined if that is impossible. Without an output, returns
+   * the state after the operation took effect, or undefined if it cannot have an effect.
    *
-   * One state comes out. A model in which several may follow lets a state stand for all of them, as the instance model
-   * does for an instance whose lease may have ended.
+   * A nondeterministic model must represent all successors as one state, as the instance model does for a lease that
+   * may have expired.
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined;
   /**
@@ -70,9 +70,9 @@ export type Verdict<Input, Output, State = unknown> =
       readonly ordered: readonly Operation<Input, Output>[];
       /** None of these can come next, and one of them would have to. */
       readonly stuck: readonly Operation<Input, Output>[];
-      /** Of the model, behind the longest order. */
+      /** The model's state after the longest order. */
       readonly state: State;
-      /** For a person. */
+      /** A readable explanation. */
       readonly text: string;
       readonly effort: Effort;
     }
@@ -85,7 +85,7 @@ export type Verdict<Input, Output, State = unknown> =
       readonly effort: Effort;
     };
 
-/** A history that cannot be one, whatever the system did: a fault of who wrote it. */
+/** A malformed history: a bug in the recorder, not in the system under test. */
 export class HistoryError extends Error {
   override readonly name = 'HistoryError';
 }
@@ -93,15 +93,14 @@ export class HistoryError extends Error {
 /** How long an instance that is registered lives. */
 export type Lifetime =
   | { readonly kind: 'persistent' }
-  /** A lease of its own or one granted before: it may end by itself at any time. */
+  /** A new or existing lease, which may expire at any time. */
   | { readonly kind: 'lease' }
-  /** That of a session, by any name that is the session's alone. */
+  /** The lifetime of a session, identified by any unique name. */
   | { readonly kind: 'session'; readonly session: string };
 
 /**
- * What is asked of one instance. `content` is a number from 1 that stands for the bytes of a spec: equal exactly where
- * they are. A batch, or a write of a session, is one operation on each of its keys. The session in an update or
- * deregister is set where it came through its stream.
+ * A request for one instance. `content` is a positive number that identifies the bytes of a spec. A batch or a session
+ * write is one operation per key. An update or deregister has a session if it came through that session's stream.
  */
 export type InstanceInput =
   | {
@@ -120,7 +119,7 @@ export type RegisterCondition =
   | { readonly kind: 'none' }
   | { readonly kind: 'if-absent' }
   | { readonly kind: 'if-incarnation'; readonly incarnation: number }
-  /** Of a persistent item in a batch. */
+  /** For a persistent item in a batch. */
   | { readonly kind: 'keep-equal' }
   /** Automatic, through a session; 0: no incarnation of its own. */
   | { readonly kind: 'restore'; readonly ownIncarnation: number };
@@ -130,11 +129,11 @@ export type InstanceRefusal = 'ALREADY_REGISTERED' | 'SUPERSEDED' | 'UNKNOWN_INS
 export type InstanceOutput =
   /** `replaced` is left out where it is not known. */
   | { readonly kind: 'registered'; readonly incarnation: number; readonly replaced?: boolean }
-  /** Of keep-equal, and of a restore of what the session holds already. */
+  /** The result of keep-equal, or of restoring an instance that the session already holds. */
   | { readonly kind: 'kept'; readonly incarnation: number }
   | { readonly kind: 'updated'; readonly changed: boolean }
   | { readonly kind: 'deregistered'; readonly existed: boolean }
-  /** `incarnation`: of what is there, where the answer says it, 0 for nothing. */
+  /** `incarnation`: the current one, if the response has it. 0: absent. */
   | { readonly kind: 'refused'; readonly reason: InstanceRefusal; readonly incarnation?: number }
   | { readonly kind: 'absent' }
   | { readonly kind: 'found'; readonly incarnation: number; readonly content: number };

@@ -2,9 +2,8 @@ import { grown, PairTable } from './pair-table.ts';
 import type { OperationSets } from './operation-sets.ts';
 
 /**
- * The configurations that a search has been at: which answered operations were ordered, the state behind them, and the
- * open operations that were used up on the way. One that used up more than another and is otherwise the same can do
- * nothing that the other could not, so only the smallest sets are kept.
+ * The visited configurations: the ordered completed operations, the resulting state, and the open operations used.
+ * Using more open operations never allows more, so only the minimal sets are kept.
  */
 export class Visited {
   readonly #sets: OperationSets;
@@ -24,7 +23,7 @@ export class Visited {
     return this.#size;
   }
 
-  /** Remembers the configuration. False: it, or one that can do no less, was there already. */
+  /** Adds the configuration. Returns false if it, or one that subsumes it, was already visited. */
   add(closedSet: number, state: number, openSet: number): boolean {
     const place = this.#places.intern(closedSet, state);
     if (place >= this.#heads.length) this.#heads = grown(this.#heads, this.#heads.length * 2);

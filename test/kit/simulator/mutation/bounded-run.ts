@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { assert } from '../../../../src/base/assert.ts';
 
-/** The end of the output is where a run says what became of it; the rest is thrown away. */
+/** Only the end of the output is kept, because it has the result. */
 export const outputBytesMax = 256 * 1024;
 
 export interface RunLimits {
   readonly directory: string;
-  /** The whole group of processes is killed after so long. */
+  /** The timeout after which the whole process group is killed. */
   readonly limitMs: number;
   readonly environment?: Readonly<Record<string, string>>;
   /** Each whole line of standard output, as it comes. */
@@ -23,16 +23,15 @@ export interface RunOutcome {
   readonly standardError: string;
 }
 
-/** What takes longer a timer of Node would end at once. */
+/** Node.js fires longer timers immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
 const living = new Set<ChildProcess>();
 let watchesExit = false;
 
 /**
- * Runs a command in a process group of its own, and kills what is left of the group when the command has ended or
- * `limitMs` have passed: a planted bug may well loop for ever, or leave a worker behind. Never rejects for what the
- * command does; rejects where it cannot be started.
+ * Runs a command in its own process group, and kills the group when the command exits or after `limitMs`: a mutant may
+ * loop forever or leave a worker behind. Rejects only if the command cannot be started.
  */
 export async function boundedRun(command: readonly string[], limits: RunLimits): Promise<RunOutcome> {
   const [program, ...args] = command;
@@ -92,12 +91,12 @@ function killGroup(child: ChildProcess): void {
 function killAllAtExit(): void {
   if (watchesExit) return;
   watchesExit = true;
-  // Before whoever removes the directory that they write to.
+  // Must run before the handler that removes their working directory.
   process.prependOnceListener('exit', () => {
     for (const child of living) killGroup(child);
   });
-  // A signal would end the process without the event.
-  // It may come twice, from a terminal and from whoever started this one: the second must not cut the first one short.
+  // A signal would skip the exit event. It may arrive twice, from the terminal and from the parent, and the second must
+  // not interrupt the cleanup.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => process.exit(signal === 'SIGINT' ? 130 : 143));
   }

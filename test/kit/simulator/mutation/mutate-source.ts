@@ -1,6 +1,6 @@
 import { lineOf, sourceFile } from '../../project/source-text.ts';
 
-/** One small change of one file, of the kind that a slip of the hand makes. */
+/** A small, typo-like change to one file. */
 export interface Mutation {
   readonly path: string;
   /** Where the replaced characters begin in the text, and what they were. */
@@ -118,7 +118,7 @@ function sparedRanges(code: string): Range[] {
   return ranges;
 }
 
-/** What stands in the parentheses of `if` and `while`. */
+/** The conditions of `if` and `while`. */
 function conditions(code: string): Range[] {
   return [...code.matchAll(/\b(?:if|while) \(/g)].map((match) => {
     const open = match.index + match[0].length - 1;
@@ -126,7 +126,7 @@ function conditions(code: string): Range[] {
   });
 }
 
-/** Statements that can be left out and leave a program: calls, assignments, and jumps that return nothing. */
+/** Statements that can be deleted without a syntax error: calls, assignments, and jumps without a value. */
 function statements(code: string): Range[] {
   const ranges: Range[] = [];
   for (const match of code.matchAll(/(?<=[;{}]|\belse|\)) *\n? *(?=[\w#(])/g)) {
@@ -147,7 +147,7 @@ function statements(code: string): Range[] {
   return ranges;
 }
 
-/** Whether the innermost open brace before `at` is that of a class: fields are no statements. */
+/** Whether the innermost open brace before `at` is that of a class: fields are not statements. */
 function inClassBody(code: string, at: number): boolean {
   let depth = 0;
   for (let i = at - 1; i >= 0; i--) {

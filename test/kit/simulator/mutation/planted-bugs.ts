@@ -4,29 +4,29 @@ import { repositoryRoot } from './repository-copy.ts';
 import { applyDiff, parseDiff } from './unified-diff.ts';
 import type { UnifiedDiff } from './unified-diff.ts';
 
-/** One bug that is planted to see whether the simulator finds it. */
+/** A deliberate bug that tests whether the simulator detects it. */
 export interface PlantedBug {
-  /** Of the file test/kit/simulator/mutants/NAME.patch. */
+  /** NAME in test/kit/simulator/mutants/NAME.patch. */
   readonly name: string;
   readonly title: string;
-  /** Which promise it breaks. */
+  /** The guarantee that it violates. */
   readonly breaks: string;
-  /** What a checker can notice of it. */
+  /** The symptom that a checker can detect. */
   readonly seenBy: string;
   /** The profile that finds it; undefined: the default one. */
   readonly profile: string | undefined;
   readonly diff: UnifiedDiff;
 }
 
-/** The one that must always be found quickly: where it is not, the simulator itself is broken. */
+/** A mutant that must always be detected quickly. Otherwise the simulator itself is broken. */
 export const canaryName = 'canary';
 
-/** A planted bug is a slip, not another design. */
+/** A mutant is a small mistake, not a redesign. */
 export const changedLinesMax = 14;
 
 export const plantedBugsDirectory = join(repositoryRoot, 'test/kit/simulator/mutants');
 
-/** All planted bugs by name. Throws an Error that names the file where one has no head or is no diff of src/. */
+/** Loads all mutants by name. Throws an Error that names the file if one has no header or is not a diff of src/. */
 export function plantedBugs(directory = plantedBugsDirectory): PlantedBug[] {
   return readdirSync(directory)
     .filter((file) => file.endsWith('.patch'))
@@ -51,7 +51,7 @@ export function plantedBug(name: string, text: string): PlantedBug {
   return { name, profile, title: part('Title'), breaks: part('Breaks'), seenBy: part('Seen by'), diff };
 }
 
-/** The sources as the bug leaves them, by path. Throws where the bug does not apply to those of `root`. */
+/** The mutated sources, by path. Throws if the patch does not apply in `root`. */
 export function brokenSources(bug: PlantedBug, root = repositoryRoot): Map<string, string> {
   return applyDiff(bug.name, bug.diff, (path) => {
     const file = join(root, path);

@@ -5,12 +5,12 @@ import { RepositoryCopy } from './repository-copy.ts';
 import { replayCommand, simulatorCommand, simulatorFinding } from './simulator-run.ts';
 import type { Finding } from './simulator-run.ts';
 
-/** What the simulator made of one planted bug. */
+/** The simulator's result for one mutant. */
 export interface PlantedResult {
   readonly bug: PlantedBug;
   /** Undefined: not found. */
   readonly finding: Finding | undefined;
-  /** Why the run could not tell; undefined where it could. */
+  /** Why the run was inconclusive, if it was. */
   readonly trouble: string | undefined;
   readonly seconds: number;
 }
@@ -22,21 +22,21 @@ export interface PlantedRunOptions {
   /** By name, the seed that last found a bug. Its search begins there instead of at `firstSeed`. */
   readonly knownSeeds?: Readonly<Record<string, number>>;
   readonly onResult?: (result: PlantedResult) => void;
-  /** Bugs looked for at once. */
+  /** The number of mutants to run in parallel. */
   readonly lanes: number;
   /** Another command than scripts/test/simulate.ts, as a JSON list. */
   readonly simulator?: string | undefined;
-  /** What is copied and broken; default: this repository. */
+  /** The directory to copy and mutate; default: this repository. */
   readonly root?: string | undefined;
   readonly say: (line: string) => void;
 }
 
-/** Starting, and a last seed that never ends, may take so much longer than the minutes that the simulator was given. */
+/** The extra time allowed for startup and for a last seed that hangs. */
 const graceMs = seedMsMaxDefault + 60_000;
 
 /**
- * Looks for each bug in a copy; a breach is counted only where the sources without the bug pass the same
- * seed. Resolves with one result a bug, in their order.
+ * Runs each mutant in a copy of the sources. A violation counts only if the unmodified sources pass the same seed.
+ * Resolves with one result per mutant, in order.
  */
 export async function runPlantedBugs(options: PlantedRunOptions): Promise<PlantedResult[]> {
   const { bugs, lanes, say } = options;
@@ -125,7 +125,7 @@ function rank({ finding, seconds }: PlantedResult): number {
   return finding === undefined ? Infinity : seconds;
 }
 
-/** One that was not found counts as found after an endless time. */
+/** An undetected mutant counts as infinite time. */
 export function medianOf(values: readonly number[]): number {
   const sorted = values.toSorted((one, other) => one - other);
   const middle = sorted.length >> 1;

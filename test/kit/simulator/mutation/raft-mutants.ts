@@ -7,8 +7,8 @@ import type { Mutation } from './mutate-source.ts';
 import type { RepositoryCopy } from './repository-copy.ts';
 
 /**
- * What became of one mutant. `invalid`: it does not parse, and counts for nothing. `killed`: a test failed. `hung`: the
- * tests did not end, which a person would notice too. `survived`: they all passed.
+ * The result for one mutant. `invalid`: it does not parse and is not counted. `killed`: a test failed. `hung`: the
+ * tests timed out, which a developer would notice too. `survived`: all tests passed.
  */
 export type TestVerdict = 'invalid' | 'killed' | 'hung' | 'survived';
 
@@ -22,8 +22,7 @@ export interface TestResult {
 const folder = 'src/core/raft';
 
 /**
- * All mutations of src/core/raft, in an order drawn by the seed: the first n of them are a sample of n. Types alone have no
- * mutations.
+ * All mutations of src/core/raft, shuffled by the seed, so that any prefix is a random sample. Types are not mutated.
  */
 export function drawnRaftMutations(root: string, seed: number): Mutation[] {
   const all = readdirSync(join(root, folder))
@@ -40,12 +39,12 @@ export function drawnRaftMutations(root: string, seed: number): Mutation[] {
   return all;
 }
 
-/** Tells one mutation from every other of the same sources. */
+/** A key that is unique among the mutations of the same sources. */
 export function mutationKey(mutation: Mutation): string {
   return `${mutation.path}:${mutation.offset}:${mutation.before.length}:${mutation.after}`;
 }
 
-/** Runs `work` with the copy broken by the mutation, and mends the copy afterwards. */
+/** Runs `work` with the mutation applied, then restores the copy. */
 export async function withMutation<T>(copy: RepositoryCopy, mutation: Mutation, work: () => Promise<T>): Promise<T> {
   const text = copy.read(mutation.path);
   copy.write(mutation.path, mutated(text, mutation));

@@ -41,7 +41,7 @@ export class RepositoryCopy {
     symlinkSync(join(root, 'node_modules'), join(this.directory, 'node_modules'), 'dir');
   }
 
-  /** Breaks the copy as the diff says. Throws, and changes nothing, where the diff does not fit. */
+  /** Applies the diff. Throws and changes nothing if it does not apply. */
   apply(name: string, diff: UnifiedDiff): void {
     const changed = applyDiff(name, diff, (path) => (existsSync(this.#at(path)) ? this.read(path) : undefined));
     for (const [path, text] of changed) {

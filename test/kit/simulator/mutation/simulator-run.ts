@@ -1,6 +1,6 @@
 import type { RunOutcome } from './bounded-run.ts';
 
-/** A breach that the simulator told of. */
+/** A violation that the simulator reported. */
 export interface Finding {
   readonly checker: string;
   readonly seed: string;
@@ -8,8 +8,8 @@ export interface Finding {
 }
 
 /**
- * The command that runs the simulator in the directory of a copy until its first breach, at most `minutes` long.
- * `injected` is another command as a JSON list, to which the same options are added.
+ * The command that runs the simulator in a copy until the first violation, for at most `minutes`. `injected` is an
+ * alternative command as a JSON list, which gets the same options.
  */
 export function simulatorCommand(injected: string | undefined, minutes: number, firstSeed: number): string[] {
   const base = injected === undefined ? defaultCommand() : readCommand(injected);
@@ -36,9 +36,8 @@ function readCommand(text: string): string[] {
 }
 
 /**
- * What a run of the simulator has found: exit code 1 with a line `BREACH seed=N [profile=P] checker=NAME ...`.
- * Undefined where it found nothing. Throws where the run says neither: then the simulator is broken, not the program
- * that it runs.
+ * Parses a finding: exit code 1 and a line `BREACH seed=N [profile=P] checker=NAME ...`. Returns undefined for a clean
+ * run. Throws otherwise, because the simulator itself is then broken.
  */
 export function simulatorFinding(outcome: RunOutcome): Finding | undefined {
   if (outcome.exitCode === 0) return undefined;

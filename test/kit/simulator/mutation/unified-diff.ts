@@ -2,7 +2,7 @@
 import { parsePatch, type StructuredPatch } from 'diff';
 
 interface Hunk {
-  /** Line of the old file, from 1, where the hunk says that it begins; only told in complaints. */
+  /** The hunk's declared start line in the old file, from 1. Used only in error messages. */
   readonly line: number;
   readonly before: readonly string[];
   readonly after: readonly string[];
@@ -15,7 +15,7 @@ interface FilePatch {
 }
 
 export interface UnifiedDiff {
-  /** Whatever stands before the first file. */
+  /** The text before the first file. */
   readonly head: string;
   readonly files: readonly FilePatch[];
   readonly linesRemoved: number;
@@ -54,8 +54,8 @@ function filePatchOf({ oldFileName = '', newFileName, hunks }: StructuredPatch):
 }
 
 /**
- * The new text of each file that the diff changes. Each hunk must fit in exactly one place, to the letter, wherever the
- * lines above have moved it; one that fits nowhere, or in two places, is an Error that begins with `name`.
+ * Returns the new text of each changed file. Each hunk must match exactly and in one place, at any offset. Otherwise
+ * throws an Error that begins with `name`.
  */
 export function applyDiff(
   name: string,
@@ -67,7 +67,7 @@ export function applyDiff(
     const text = changed.get(path) ?? read(path);
     if (text === undefined) throw new Error(`${name}: there is no ${path}`);
     const lines = text.split('\n');
-    // What a hunk has put in is no place for the next one.
+    // A hunk must not match lines that an earlier hunk inserted.
     let from = 0;
     for (const hunk of hunks) {
       const places = placesOf(hunk.before, lines);

@@ -6,7 +6,7 @@ import { inTime, isFinal } from './orders.ts';
 
 const againMs = 300;
 
-/** What `serve --join` does: asks whoever answers to take this member in, until somebody has. */
+/** Simulates `serve --join`: sends join requests to any reachable member until one succeeds. */
 export async function askToJoin(
   cluster: SimCluster,
   member: SimMember,
@@ -24,7 +24,7 @@ export async function askToJoin(
       if (!(error instanceof RollcallError)) throw error;
       failure = error;
     }
-    // Its own process goes on by its own clock: not while it stands still, and never where it has ended.
+    // Wait on the process's own clock, which stops while it is paused or dead.
     await new Promise<void>((resolve) => void life.clock.setTimer(taken === undefined ? againMs : 1, resolve));
     if (taken !== undefined) return taken;
     if (failure !== undefined && isFinal(failure)) throw failure;

@@ -3,29 +3,29 @@ import type { ClusterAdmin } from '../../../../src/core/replica/membership/clust
 import type { FaultContext } from '../faults/fault-kinds.ts';
 import type { WorldClock } from '../world/world-clock.ts';
 
-/** What an operator sees of one attempt that has no answer: the way to the member is as slow as it is. */
+/** The timeout of one attempt, which allows for a slow link to the member. */
 const attemptMsMax = 6_000;
 
 export function rest(world: WorldClock, ms: number): Promise<void> {
   return new Promise((resolve) => void world.setTimer(ms, resolve));
 }
 
-/** Resolves with undefined where there is no answer in time, as where the process that was asked is gone. */
+/** Resolves with undefined on a timeout, for example if the member's process has died. */
 export function inTime<T>(world: WorldClock, given: Promise<T>): Promise<T | undefined> {
   return Promise.race([given, rest(world, attemptMsMax).then(() => undefined)]);
 }
 
-/** Refused for what is asked, and not for the moment in which it is asked. */
+/** Whether the rejection is permanent, so that a retry cannot help. */
 export function isFinal(error: RollcallError): boolean {
   return error.reason === 'MEMBERSHIP_REFUSED' && !passing.has(error.facts['problem'] ?? '');
 }
 
-/** These are over when what the order needs has come about: somebody answers, or has caught up. */
+/** Transient reasons, which clear once a member responds or has caught up. */
 const passing: ReadonlySet<string> = new Set(['unreachable', 'not-caught-up', 'forms-anew', 'other-cluster']);
 
 /**
- * One operator at work. It gives each order through whichever member answers, until it is carried out, is refused for
- * good, or the operator has no more time.
+ * A simulated operator. It retries each admin operation through any reachable member until it succeeds, is rejected
+ * permanently, or the deadline passes.
  */
 export class Operator {
   readonly #context: FaultContext;
@@ -41,7 +41,7 @@ export class Operator {
     return !this.isOver && this.#context.world.monotonicMs() < this.#endMs;
   }
 
-  /** False: it was refused, or is given up; it may be carried out later all the same. */
+  /** Returns false if the operation was rejected or abandoned. It may still be applied later. */
   async gives(text: string, order: (admin: ClusterAdmin) => Promise<unknown>): Promise<boolean> {
     const { world } = this.#context;
     while (this.hasTime) {
@@ -53,7 +53,7 @@ export class Operator {
     return false;
   }
 
-  /** False: not in time. */
+  /** Returns false on a timeout. */
   async until(look: () => boolean): Promise<boolean> {
     while (this.hasTime) {
       if (look()) return true;

@@ -2,25 +2,25 @@ import type { SimMember } from '../cluster/sim-cluster.ts';
 import type { Life } from '../cluster/sim-member.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 
-/** Hashes are to be compared at least so often; the answers take their way, and the odd one hears of it. */
+/** The hash comparison interval, plus the time for the responses and for notifying the diverged member. */
 const fenceMsMax = 5_500;
 
 type FencedMember = Pick<SimMember, 'id' | 'suffered'> & {
   readonly life: Pick<Life, 'life' | 'isOdd' | 'isAwake'> | undefined;
 };
 
-/** What the checker looks at of a cluster. */
+/** The part of a cluster that this checker reads. */
 export interface FencedCluster {
   readonly members: readonly FencedMember[];
   /** Their hashes are compared. */
   readonly voters: readonly FencedMember[];
-  /** Of each membership that may be in force on some member: a change counts there before it is committed. */
+  /** The voters of each membership that may be in effect. A change takes effect before it is committed. */
   readonly countedVoters: readonly (readonly string[])[];
   readonly awake: readonly FencedMember[];
   member(id: string): FencedMember;
 }
 
-/** What an odd leader heard of the others. */
+/** The hash responses that a diverged leader has received. */
 interface Compared {
   readonly atMs: number;
   readonly index: number;
@@ -28,9 +28,8 @@ interface Compared {
 }
 
 /**
- * A member whose state is not that of the majority fences itself, the leader as any other: a leader as soon as a
- * majority of others has told it their hashes, any member where nothing else stands in the way for as long as it may
- * take.
+ * Checks that a member whose state diverges from the majority fences itself. A leader must do so once a majority of
+ * other members has sent their hashes. Any member must do so in bounded time if there is no other fault.
  */
 export class Fencing implements Observer {
   readonly name = 'fencing';
@@ -38,7 +37,7 @@ export class Fencing implements Observer {
   readonly #cluster: FencedCluster;
   readonly #active: () => ReadonlySet<string>;
   readonly #fenced = new Set<string>();
-  /** By member and life: the first index whose hash is odd, and when it was applied. */
+  /** By member and life: the first index whose hash diverges, and when it was applied. */
   readonly #oddFrom = new Map<string, { readonly index: number; readonly atMs: number }>();
   /** By member and life. */
   readonly #compared = new Map<string, Compared>();
@@ -76,7 +75,7 @@ export class Fencing implements Observer {
     }
   }
 
-  /** Its own answer is among those counted, and so may be those of others that are odd. */
+  /** The count includes its own response, and may include those of other diverged members. */
   #hears(key: string, compared: Compared): void {
     const { index, answers } = compared;
     const isOdd = index >= (this.#oddFrom.get(key)?.index ?? Number.POSITIVE_INFINITY);
@@ -87,7 +86,7 @@ export class Fencing implements Observer {
     if (isOdd && isMajority) this.#compared.set(key, compared);
   }
 
-  /** All run, know a leader, and nothing but the odd state is under way. */
+  /** Whether all members run and know a leader, and the diverged state is the only fault. */
   #isQuiet(event: SimEvent): boolean {
     if (['fault', 'mended', 'role', 'down', 'started'].includes(event.kind)) return false;
     const others = [...this.#active()].filter((name) => name !== 'odd-state');

@@ -6,7 +6,7 @@ import type { ServingProcess } from '../wire/serving-process.ts';
 import type { Links } from '../world/links.ts';
 import type { WorldClock } from '../world/world-clock.ts';
 
-/** Where members listen for their clients: a wire that bends with the links. */
+/** The members' client listeners, on a transport that follows the simulated links. */
 export class FrontEnds {
   readonly wire: MemoryWire;
   readonly http: MemoryHttp;
@@ -20,7 +20,7 @@ export class FrontEnds {
     });
   }
 
-  /** A life of a member has its parts: its front end listens from now on. */
+  /** Starts the front end of a process that is ready to serve. */
   serve(member: SimMember, life: Life, services: ServedMember): void {
     const { registry, cluster, traffic, config, locks } = services;
     const onFatal = (error: unknown): void => life.fatal(error);
@@ -31,7 +31,7 @@ export class FrontEnds {
     );
   }
 
-  /** The member ends in order: its clients go to others. */
+  /** Shuts down gracefully, so that clients move to other members. */
   async release(member: SimMember, graceMs: number): Promise<void> {
     await this.#serving.get(member.id)?.close(graceMs);
   }

@@ -18,10 +18,10 @@ const lockName = 'job';
 const ttlMs = 1_500;
 const clients = 5;
 const stepsPerTurn = 200;
-/** Of virtual time, until the next holder: outages and dead holders included. */
+/** The virtual time allowed until the next holder, including outages and dead holders. */
 const nextHolderMsMax = 60_000;
 
-/** What the lock protects: it refuses a smaller token than the greatest that it has seen. */
+/** The protected resource. It rejects fencing tokens below the highest that it has seen. */
 class Resource {
   #greatest = 0;
   accepted = 0;
@@ -40,7 +40,7 @@ class Worker {
   readonly #client: RollcallClient;
   readonly #sockets: ClientSockets;
   readonly #run: LockRun;
-  /** The last one that it got. */
+  /** The last lock that it acquired. */
   lock: Lock | undefined;
 
   constructor(run: LockRun, host: string, number: number) {
@@ -64,24 +64,24 @@ class Worker {
         await this.#hold(lock);
         await lock.unlock();
       } catch (error) {
-        // Without members, or with one that is killed, nobody gets an answer.
+        // Calls fail if no member is reachable or the member is killed.
         if (!(error instanceof ClientError)) throw error;
         await this.#pause(50);
       }
     }
   }
 
-  /** Its machine's kernel resets what was connected. */
+  /** The kernel resets its connections. */
   kill(): void {
     this.clock.end();
     this.#sockets.kill();
   }
 
-  /** Writes, and looks between two writes whether it may go on. */
+  /** Writes repeatedly, checking the lock between writes. */
   async #hold(lock: Lock): Promise<void> {
     const { random, resource } = this.#run;
     for (let writes = random.below('writes', 20); writes > 0 && !lock.lost.aborted; writes--) {
-      // The process may stand still between the look and the write.
+      // The process may be paused between the check and the write.
       await this.#pause(1 + random.below('write', 20));
       resource.write(lock.fence);
     }
@@ -93,8 +93,8 @@ class Worker {
 }
 
 /**
- * Processes that share a lock, on a whole cluster in simulated time, while holders and leaders are killed, stand still
- * or are cut off. Throws for two holders at a time, or a token that does not rise.
+ * Simulates processes that share a lock while holders and leaders are killed, paused or partitioned. Throws if there
+ * are two holders at once, or if a token does not increase.
  */
 export class LockRun {
   readonly world = new WorldClock();
@@ -141,7 +141,7 @@ export class LockRun {
     this.frontEnds = new FrontEnds(this.world, this.#cluster.links);
   }
 
-  /** Resolves when the holder of the lock and the leader have changed so often, taken together. */
+  /** Resolves after this many changes of holder and leader in total. */
   async run(changes: number): Promise<{ readonly holders: number; readonly leaders: number }> {
     for (const member of this.#cluster.members) this.#cluster.start(member);
     while (this.#workers.length < clients) this.#start();
@@ -200,7 +200,7 @@ export class LockRun {
     }
   }
 
-  /** From the other members: its clients still reach it. */
+  /** Isolates a member from its peers. Clients still reach it. */
   #cutOff(id: string, ms: number): void {
     const { links } = this.#cluster;
     for (const other of ids.filter((each) => each !== id)) {

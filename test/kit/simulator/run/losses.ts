@@ -1,18 +1,18 @@
 import type { Observer, RunView, SimEvent } from '../types.ts';
 
-/** What the checker looks at of a cluster. */
+/** The part of a cluster that this checker reads. */
 export interface LossCluster {
   member(id: string): { readonly suffered: ReadonlySet<string> };
 }
 
-/** A member has lost log or state only where its directory was damaged, or its state made to differ. */
+/** Checks that a member loses its log or state only after injected corruption or divergence. */
 export class Losses implements Observer {
   readonly name = 'losses';
   readonly #view: RunView;
   readonly #cluster: LossCluster;
-  /** They have not got everything back, and say so again at each start. */
+  /** Members that are not repaired yet, and report the loss again at each start. */
   readonly #open = new Set<string>();
-  /** They began on a damaged directory, and have not read all of it since: that may last longer than the fault. */
+  /** Members that started on a corrupt directory and have not read all of it yet. This may outlast the fault. */
   readonly #unread = new Set<string>();
 
   constructor(view: RunView, cluster: LossCluster) {
@@ -26,7 +26,7 @@ export class Losses implements Observer {
     if (event.kind !== 'replica') return;
     const { kind } = event.event;
     if (kind === 'state-restored') this.#open.delete(event.member);
-    // Whether rightly, is the matter of the checker of fencing.
+    // The fencing checker verifies that this was justified.
     else if (kind === 'fenced') this.#open.add(event.member);
     else if (kind === 'state-lost' || kind === 'log-damaged') this.#lost(event.member, event.event.problem);
   }

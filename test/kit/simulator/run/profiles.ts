@@ -11,12 +11,12 @@ export const profileNames = ['mixed', 'soak', 'chaos', 'storage', 'leases', 'wat
 
 export type ProfileName = (typeof profileNames)[number];
 
-/** What clients do, in calls a second of virtual time and shares of kinds. */
+/** The amount of client activity and the weight of each kind. */
 export interface WorkMix {
   /** Actions of all clients together, in the safety phase. */
   readonly actions: number;
   readonly clients: number;
-  /** How many times as long as usual leases live, and marks of progress are apart. */
+  /** The multiplier for lease TTLs and progress intervals. */
   readonly ttlScale: number;
   /** Shares: of unary writes, reads, leases, sessions and watches. */
   readonly writes: number;
@@ -26,7 +26,7 @@ export interface WorkMix {
   readonly watches: number;
 }
 
-/** All that one run is set up by; drawn from its seed. */
+/** The configuration of one run, drawn from its seed. */
 export interface RunPlan {
   readonly seed: number;
   readonly profile: ProfileName;
@@ -64,7 +64,7 @@ interface Shape {
   readonly work: Omit<WorkMix, 'actions'>;
 }
 
-/** Every other seed of `mixed`: half an hour, in which what takes long has the time to meet what is rare. */
+/** Every second seed of `mixed` runs for half an hour, so that slow processes can coincide with rare events. */
 const slowMixed: Shape = {
   safetyMs: 1_800_000,
   tickMs: [200, 200, 500],
@@ -127,7 +127,7 @@ const shapes: { readonly [Name in ProfileName]: Shape } = {
   },
 };
 
-/** Draws what one run is like. Most clusters have three members; some five, some one thread more. */
+/** Draws a run's configuration. Most clusters have three members. Some have five, and some an extra thread. */
 export function planRun(seed: number, profile: ProfileName, random: Random): RunPlan {
   const shape = profile === 'mixed' && random.below('pace', 2) === 0 ? slowMixed : shapes[profile];
   const below = (limit: number): number => random.below('plan', limit);
@@ -138,13 +138,13 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
   const names = new Set(allFaults.filter(() => below(3) === 0).map(({ name }) => name));
   const share = (usual: number): number => (swarm ? below(7) : usual);
   const { work } = shape;
-  // In every fourth seed they are as they really are.
+  // One seed in four uses the production limits.
   const bounds = random.below('small bounds', 4) === 0 ? stateMachineBounds : drawBounds(random, eventsMin);
   return {
     seed,
     profile,
     ids: below(8) === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'],
-    // By the seed itself: it takes no draw from what else the run is.
+    // Derived from the seed, so that it consumes no random draw.
     beginsOlder: seed % 3 === 0,
     // Consul's API needs level 8.
     olderLevel: consul ? 8 : 1,
@@ -152,7 +152,7 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
     safetyMs: shape.safetyMs,
     setup: {
       times: replicaTimes(pick(shape.tickMs), 2, 10, 20),
-      // Small, but larger than any entry of a run: a member takes none below 4 MiB.
+      // Small, but larger than any simulated entry. A real member requires at least 4 MiB.
       segmentBytes: 256 * 1024,
       logKeepBytes: small ? pick([8, 16, 32]) * 1024 : 1024 * 1024,
       newFollowerEntriesMax: [1, 20, 5_000][random.below('new-follower-entries', 3)] ?? 1,

@@ -11,7 +11,7 @@ import type {
   WatchStep,
 } from '../types.ts';
 
-/** Takes what clients do, numbers it, and tells it on. */
+/** Numbers client operations and passes them to the observers. */
 export class RunRecorder implements Recorder {
   readonly #now: () => number;
   readonly #tell: (event: SimEvent) => void;
@@ -89,7 +89,7 @@ export class RunRecorder implements Recorder {
   }
 
   clientGone(client: string): void {
-    // What a process asked for and did not hear of stays open for ever: nobody waits for it.
+    // The pending calls of a dead process never complete, so stop waiting for them.
     for (const operation of this.open) if (operation.client === client) this.open.delete(operation);
     this.#tell({ kind: 'client-gone', client });
   }

@@ -3,7 +3,7 @@ import type { Observer, RunView } from '../types.ts';
 import { type ProfileName, planRun } from './profiles.ts';
 import { type Breach, type RunReport, Simulation } from './simulation.ts';
 
-/** What is run: a seed says everything but the profile, and what is left out of it. */
+/** Identifies a run: its seed, its profile, and the omitted faults and actions. */
 export interface SeedRun {
   readonly seed: number;
   readonly profile: ProfileName;
@@ -28,7 +28,7 @@ export interface SeedReport {
   readonly undecided: string;
 }
 
-/** Runs one seed from its beginning to its end, or to its first breach. One at a time in a process. */
+/** Runs one seed from its beginning to its end, or to its first violation. One at a time in a process. */
 export async function runSeed(run: SeedRun, observers?: (view: RunView) => readonly Observer[]): Promise<SeedReport> {
   const { seed, profile } = run;
   const startMs = performance.now();
@@ -39,7 +39,7 @@ export async function runSeed(run: SeedRun, observers?: (view: RunView) => reado
     ...(observers === undefined ? {} : { observers }),
   });
   const unhandled = (error: unknown): void => simulation.unhandled(error);
-  // Of a microtask, which no caller on the stack can catch.
+  // Handles exceptions from microtasks, which no caller can catch.
   const uncaught = (error: unknown): void => simulation.uncaught(error);
   process.on('unhandledRejection', unhandled);
   process.on('uncaughtException', uncaught);

@@ -1,11 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { SeedReport, SeedRun } from './run-seed.ts';
 
-/** What comes from a worker. */
 export type WorkerAnswer =
   | { readonly kind: 'report'; readonly report: SeedReport }
   | { readonly kind: 'ready' }
-  /** So much processor time has gone into the run. */
+  /** The CPU time that the run has used. */
   | { readonly kind: 'busy'; readonly cpuMs: number };
 
 export interface SeedPoolOptions {
@@ -16,30 +15,30 @@ export interface SeedPoolOptions {
   readonly next: () => SeedRun | undefined;
   readonly onReport: (report: SeedReport) => void;
   /**
-   * A run that takes more processor time has lost its way, and so has one that says nothing for so long. Real time
-   * alone tells nothing: on a busy machine a run may wait for most of it. Default: `seedMsMaxDefault`.
+   * A run counts as hung if it uses more CPU time than this, or is silent for this long. Elapsed time alone is
+   * unreliable on a busy machine. Default: `seedMsMaxDefault`.
    */
   readonly seedMsMax?: number;
 }
 
-/** In this environment variable a worker is told that it is one. */
+/** The environment variable that marks a worker process. */
 export const workerMark = 'ROLLCALL_SIMULATE_WORKER';
 
-/** Far beyond what any seed takes: no virtual time ends a loop in which none passes. */
+/** Far more than any seed needs. Virtual timeouts cannot end a loop in which no virtual time passes. */
 export const seedMsMaxDefault = 3 * 60_000;
 
-/** A worker speaks each time that it has used so much processor time. One that hangs, or only waits, says nothing. */
+/** A worker reports each time that it has used this much CPU time. A hung or idle worker is silent. */
 const busyEveryMs = 1_000;
 
-/** A run whose worker was lost in the midst of it. */
+/** A run whose worker died. */
 interface LostRun {
   readonly run: SeedRun;
   readonly how: string;
 }
 
 /**
- * Runs seeds in processes of their own, one a worker at a time. A seed that ends its worker, or never ends, is told as
- * a breach of the checker `worker`, and the worker is replaced.
+ * Runs seeds in worker processes, one at a time each. A seed that crashes or hangs its worker is reported as a
+ * violation of the checker `worker`, and the worker is replaced.
  */
 export class SeedPool {
   readonly #options: SeedPoolOptions;
@@ -50,7 +49,7 @@ export class SeedPool {
     this.#options = options;
   }
 
-  /** Resolves when `next` has no more, or behind `stop`. Rejects where a worker ends before it was given a seed. */
+  /** Resolves when `next` is exhausted, or after `stop`. Rejects if a worker exits before its first seed. */
   async run(): Promise<void> {
     const { workers } = this.#options;
     try {
@@ -60,7 +59,7 @@ export class SeedPool {
     }
   }
 
-  /** Ends all workers, by process id. What they were at is not told. */
+  /** Kills all workers by process id. Their current runs are not reported. */
   stop(): void {
     this.#stopped = true;
     for (const child of this.#children) child.kill('SIGKILL');
@@ -135,7 +134,7 @@ export class SeedPool {
   }
 }
 
-/** Nothing is known of it but that it broke off. */
+/** The report for an aborted run, of which nothing else is known. */
 function lostReport({ run: { seed, profile }, how }: LostRun): SeedReport {
   return {
     seed,
@@ -154,7 +153,7 @@ function lostReport({ run: { seed, profile }, how }: LostRun): SeedReport {
   };
 }
 
-/** The worker's side: answers each run with its report, until the other side lets go. */
+/** The worker's loop: responds to each run with its report until the parent disconnects. */
 export function serveSeeds(run: (run: SeedRun) => Promise<SeedReport>): void {
   const tell = (answer: WorkerAnswer): void => void process.send?.(answer);
   process.on('message', (message: SeedRun) => {
@@ -170,14 +169,14 @@ export function serveSeeds(run: (run: SeedRun) => Promise<SeedReport>): void {
       },
     );
   });
-  // A terminal tells all of its processes: whoever started this one ends it.
+  // A terminal signals the whole process group. Leave it to the parent to stop this worker.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
-  // Nobody waits for what it is at any more.
+  // Nobody is waiting for the result any more.
   process.on('disconnect', () => process.exit(0));
   tell({ kind: 'ready' });
 }
 
-/** Tells the processor time since the call each time that so much more was used. Returns what ends it. */
+/** Reports the CPU time used since the call, once per `everyMs` of it. Returns a function that stops the reports. */
 export function tellWork(tell: (cpuMs: number) => void, everyMs = busyEveryMs): () => void {
   const before = process.cpuUsage();
   let toldMs = 0;

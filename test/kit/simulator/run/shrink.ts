@@ -2,19 +2,18 @@ import type { SeedReport, SeedRun } from './run-seed.ts';
 
 export interface ShrinkOptions {
   readonly run: SeedRun;
-  /** Numbers of what may be left out; what `run` leaves out already stays so. */
+  /** The numbers of the candidates to omit. Those that `run` already omits stay omitted. */
   readonly faults: readonly number[];
   readonly actions: readonly number[];
-  /** Whether a run still breaks the same promise. */
+  /** Whether a run still violates the same guarantee. */
   readonly fails: (run: SeedRun) => Promise<boolean>;
   readonly onProgress: (text: string) => void;
-  /** Runs at most. */
   readonly runsMax: number;
 }
 
 /**
- * Leaves out as many faults and actions as it can so that the same promise is still broken: halves first, then smaller
- * parts (delta debugging: Zeller, Hildebrandt 2002). What is left out changes no draw of what remains.
+ * Omits as many faults and actions as possible while the same guarantee is still violated: halves first, then smaller
+ * parts (delta debugging: Zeller, Hildebrandt 2002). Omissions do not change the remaining random draws.
  */
 export async function shrink(options: ShrinkOptions): Promise<SeedRun> {
   const budget = { left: options.runsMax };

@@ -45,7 +45,7 @@ export interface RunReport {
   readonly faults: ReadonlyMap<string, number>;
   readonly situations: ReadonlySet<string>;
   readonly traceHash: string;
-  /** Why no order was decided for a key; '' : all were. */
+  /** Why the linearizability search for a key was abandoned, or ''. */
   readonly undecided: string;
 }
 
@@ -54,7 +54,7 @@ export interface SimulationOptions {
   /** Numbers of faults, and of client actions, that are left out. */
   readonly withoutFaults?: ReadonlySet<number>;
   readonly withoutActions?: ReadonlySet<number>;
-  /** More observers, such as the story. They are told behind the checkers. */
+  /** Extra observers, such as the story. They run after the checkers. */
   readonly observers?: (view: RunView) => readonly Observer[];
 }
 
@@ -62,9 +62,9 @@ export interface SimulationOptions {
 const stepsPerRunMax = 30_000_000;
 const stepsPerTurn = 200;
 const formMsMax = 60_000;
-/** Behind the end of all calls: as long as a lease of these runs, that nobody renews, may last. */
+/** The wait after the last call: long enough for any unrenewed lease to expire. */
 const restMs = 20_000;
-/** Who asks to be taken in asks again behind a pause; a removed one dials until somebody tells it. */
+/** Allows for join retries, and for a removed member to dial until it learns of its removal. */
 const settleMsMax = 60_000;
 /** No event of these runs is larger. */
 const eventBytesMax = 600;
@@ -201,11 +201,11 @@ export class Simulation {
     return this.#report();
   }
 
-  /** Everything is healed; then a leader, a write, an end to all calls, and one state everywhere. */
+  /** Heals all faults, then expects a leader, a successful write, the end of all calls, and equal states. */
   async #liveness(): Promise<void> {
     const { electionTimeoutMs } = this.plan.setup.times;
     this.#faults.mendAll();
-    // A majority is enough; in half of the runs it has to be.
+    // A majority must suffice, so half of the runs keep a minority down.
     const absent = this.#random.below('minority stays away', 2) === 0 ? this.#minority() : [];
     for (const member of this.#cluster.members) {
       member.held = absent.includes(member);
@@ -213,7 +213,7 @@ export class Simulation {
       else this.#cluster.start(member);
     }
     this.#tell({ kind: 'phase', phase: 'liveness' });
-    // Streams between members break after 6 s without a word, and connect anew behind a pause.
+    // Peer streams time out after 6 s of silence and reconnect after a delay.
     const electMsMax = 10 * electionTimeoutMs + (this.#formed ? 0 : formMsMax);
     await this.#until('a leader that all know', electMsMax, () => this.#commonLeader() !== undefined);
     this.#workload.mend();
@@ -234,14 +234,14 @@ export class Simulation {
     await this.#until('the members that were ordered', settleMsMax, () => this.#isSettled());
     await this.#until('equal states', 10 * electionTimeoutMs, () => this.#isEqual());
     await this.#disturbChecks();
-    // Leases that nobody renews end within a bound, and watches have told all.
+    // Wait for unrenewed leases to expire and for watches to catch up.
     await this.#advance(restMs * this.plan.work.ttlScale);
     this.#consul.readAll();
     await this.#until("the last reads of Consul's API", 60_000, () => this.#consul.isIdle);
     await this.#until('equal states at the end', 10 * electionTimeoutMs, () => this.#isEqual());
   }
 
-  /** Only now, while nothing else goes wrong, is it certain what members must make of what they see. */
+  /** Injects health check failures. Their expected result is certain only now, without other faults. */
   async #disturbChecks(): Promise<void> {
     const { members, targets } = this.#cluster;
     await this.#advance(quietMs);
@@ -254,7 +254,7 @@ export class Simulation {
     mendInstances();
   }
 
-  /** A forming cluster needs all of its members, and clients one of those that they know. */
+  /** Picks members to keep down. Bootstrap needs all members, and clients need one that they know. */
   #minority(): readonly SimMember[] {
     const { voters, members, firstIds, membership } = this.#cluster;
     if (!members.every(({ formed, joins }) => formed || joins !== 'no') || membership.outgoing.length > 0) return [];
@@ -271,12 +271,12 @@ export class Simulation {
     return absent;
   }
 
-  /** Whoever came is taken in, whoever went has been told, and no change is under way. */
+  /** Whether all joins are complete, all removed members know it, and no change is pending. */
   #isSettled(): boolean {
     const { members, membership, belonging } = this.#cluster;
     for (const member of members.filter((one) => this.#cluster.wasRemoved(one))) {
       const known = member.life?.replica?.phase === 'serving' ? member.life.replica.admin.membership().members : [];
-      // Of all that it knows nobody is there any more that could tell it.
+      // None of the members that it knows is left to notify it.
       const isLost = known.length > 0 && !known.some(({ memberId }) => belonging.some(({ id }) => id === memberId));
       if (isLost) this.#cluster.retire(member);
       return false;
@@ -322,7 +322,7 @@ export class Simulation {
   async #advance(ms: number): Promise<void> {
     const endMs = this.world.monotonicMs() + ms;
     let goesOn = true;
-    // Now and then Node has its turn: it tells of rejections that nobody waits for.
+    // Yield to Node.js periodically, so that it reports unhandled rejections.
     while (goesOn && this.#breach === undefined) {
       await outsidePromises(() => {
         for (let i = 0; i < stepsPerTurn && goesOn && this.#breach === undefined; i++) {
@@ -345,12 +345,12 @@ export class Simulation {
     }
   }
 
-  /** What nobody has caught would have ended the process. */
+  /** Reports an uncaught exception, which would have ended the process. */
   uncaught(error: unknown): void {
     this.#note('exception', error instanceof Error ? (error.stack ?? error.message) : String(error));
   }
 
-  /** What nobody waited for has failed: a fault of the code, or of the simulator. */
+  /** Reports an unhandled rejection: a bug in the product or the simulator. */
   unhandled(error: unknown): void {
     this.#note('unhandled', error instanceof Error ? (error.stack ?? error.message) : String(error));
   }
@@ -368,7 +368,7 @@ export class Simulation {
     this.#frontEnds.serve(member, life, services);
   }
 
-  /** A process ended by itself: only for what its disk was made to suffer. */
+  /** A process may exit by itself only because of an injected disk fault. */
   #ended(member: SimMember, error: unknown): void {
     if (error instanceof StorageError && error.kind === 'refused' && this.#cluster.wasRemoved(member)) {
       this.#tell({ kind: 'note', text: 'a removed member ends' });
@@ -392,7 +392,7 @@ export class Simulation {
       get nowMs() {
         return world.monotonicMs();
       },
-      // What clock-drift draws from.
+      // The range of the clock-drift fault.
       get clockRateMax() {
         return Math.max(1.1, ...machines());
       },
@@ -427,7 +427,7 @@ function resetBoundsOf({ setup }: RunPlan): ResetBounds {
   return { ...defaultResetBounds, revisionEventsMin, historyRevisionsMin: bounds.historyRevisionsMax };
 }
 
-/** It was started as the older version while the others raised the level: it says so, and the newer is installed. */
+/** Whether an older build exited because the others had raised the feature level. It is then upgraded. */
 function isTooOld({ levels }: SimMember, error: unknown): boolean {
   const isRefused = error instanceof StorageError && error.kind === 'refused';
   return isRefused && levels.max < supportedLevels.max && error.message.includes('start a newer version');
@@ -435,7 +435,7 @@ function isTooOld({ levels }: SimMember, error: unknown): boolean {
 
 function isExpected({ suffered, formed }: SimMember, error: unknown): boolean {
   if (!(error instanceof StorageError)) return false;
-  // The cluster has taken another member for the one that asks to be taken in.
+  // The cluster mistook another member for the joining one.
   if (error.kind === 'refused' && suffered.has('address') && !formed) return true;
   switch (error.kind) {
     case 'io':

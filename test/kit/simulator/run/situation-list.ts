@@ -1,12 +1,12 @@
 /**
- * What runs of the mixed profile must come into, chosen from what they did come into: each of `usual` in one run of 200
- * on average, though it was seen in six of a hundred or more when it was chosen; each of `rare` in one of 1,000. Where
- * one is missed the generator has changed, and has to be mended, or the list with a reason.
+ * Coverage targets for the mixed profile, chosen from observed runs. Each usual situation must occur in one run of 200
+ * on average (it occurred in at least 6% when chosen), and each rare one in one of 1,000. A miss means that the
+ * generator has changed: fix it, or change the list and say why.
  */
 export const usualSeeds = 200;
 export const rareSeeds = 1_000;
 
-/** One thing. */
+/** Single events. */
 export const usualSituations: readonly string[] = [
   'a change is too large for one revision',
   'a change of the members is done',
@@ -368,7 +368,7 @@ export const combinedSituations: readonly string[] = [
   'zeros-in-log while a member is down',
 ];
 
-/** Moments that few runs pass. */
+/** Points that few runs reach. */
 export const rareSituations: readonly string[] = [
   'a leader is elected in a joint state',
   'a leader is suspected while links are cut',

@@ -9,8 +9,8 @@ import { combinedSituations, rareSeeds, rareSituations, usualSeeds, usualSituati
 const writes: ReadonlySet<string> = new Set(['register', 'update', 'deregister', 'batch']);
 
 /**
- * Which situations a run came into: each fault and each turn of fortune by its name, and each together with what was
- * under way when it came. Those that must come are named in situation-list.ts.
+ * Records the situations that a run covered: each fault and notable event, alone and combined with the conditions at
+ * the time. situation-list.ts lists the required ones.
  */
 export class Situations implements Observer {
   readonly name = 'situations';
@@ -128,7 +128,7 @@ export class Situations implements Observer {
   }
 }
 
-/** What happens in a replica, in the words of the list. */
+/** The situation names of replica events. */
 const turns: { readonly [Kind in ReplicaEvent['kind']]?: string } = {
   'snapshot-receiving': 'a snapshot begins to come',
   'snapshot-installed': 'a snapshot is installed',
@@ -147,7 +147,7 @@ const turns: { readonly [Kind in ReplicaEvent['kind']]?: string } = {
 
 const cuts = /^(?:cut|isolate|mute|deaf|split|bridge|partial)/;
 
-/** Named situations that too few runs came into, and a line for each. Few runs say nothing: then none is missed. */
+/** The required situations that too few runs covered, with a line for each. Empty if the sample is too small. */
 export function missedSituations(
   seen: ReadonlyMap<string, number>,
   profile: string,

@@ -3,7 +3,7 @@ import { settingsText } from '../checkers/printed.ts';
 import { callText } from '../consul/history.ts';
 import type { Action, Observer, Operation, Outcome, SimEvent, WatchStep } from '../types.ts';
 
-/** Tells a run in lines that a person can follow: faults, elections, what clients did, how processes ended. */
+/** Prints a run as readable lines: faults, elections, client calls and process exits. */
 export class Story implements Observer {
   readonly name = 'story';
   readonly #now: () => number;
@@ -44,7 +44,7 @@ const toldEventsMax = 5;
 
 const downs = { crash: 'loses power', kill: 'is killed', stop: 'has ended in order' };
 
-/** The line of each kind of event; kinds without one are not told. */
+/** The line of each kind of event; kinds without one are not printed. */
 const texts: {
   readonly [Kind in SimEvent['kind']]?: (event: Extract<SimEvent, { kind: Kind }>) => string | undefined;
 } = {
@@ -114,7 +114,7 @@ function fieldsText(fields: object): string {
   return shown.join(' ');
 }
 
-/** Told by other events already, or too often to be read. */
+/** Events that are redundant or too frequent to print. */
 const untold: ReadonlySet<string> = new Set(['connected', 'flushed', 'hashes-compared', 'role', 'recovered']);
 
 function actionText(action: Action): string {
@@ -130,7 +130,7 @@ function returnText(operation: Operation, nowMs: number): string {
   if (outcome.kind !== 'ok') return `${outcome.kind} ${outcome.reason} (${took})`;
   const { kind: _, instances, ...rest } = outcome;
   const fields = Object.entries(rest).map(([name, value]) => {
-    // As the interface says it: nobody can tell how old the answer is.
+    // In the API, this value means that the age is unknown.
     return `${name}=${name === 'ageMs' && value === Number.MAX_SAFE_INTEGER ? 'unknown' : String(value)}`;
   });
   if (instances !== undefined) fields.push(`instances=${instances.length}`);

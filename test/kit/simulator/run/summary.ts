@@ -2,7 +2,7 @@ import type { SeedReport } from './run-seed.ts';
 
 const dayMs = 86_400_000;
 
-/** What many runs came to. */
+/** The aggregate results of many runs. */
 export class Summary {
   readonly breaches: SeedReport[] = [];
   readonly situations = new Map<string, number>();
@@ -16,7 +16,7 @@ export class Summary {
   /** Runs that were made twice, and of those the seeds whose traces differ. */
   twice = 0;
   readonly different: number[] = [];
-  /** Seeds of whose history the search for an order was given up. */
+  /** Seeds whose linearizability search was abandoned. */
   readonly undecided: number[] = [];
 
   add(report: SeedReport): void {

@@ -6,11 +6,11 @@ import type { AnswerCallback, ByteStream, RunningCall } from '../../../../src/cl
 import { SendQueue } from './send-queue.ts';
 import type { EndStatus } from './server-calls.ts';
 
-/** What a call of a client does to the wire, once it has a connection. */
+/** The transport operations of a connected client call. */
 export interface ClientWire {
   message(bytes: Buffer): void;
   halfClose(): void;
-  /** Closes this side where that was not done, and resets the stream behind it. */
+  /** Half-closes if needed, then resets the stream. */
   reset(alsoHalfClose: boolean): void;
   credit(bytes: number): void;
   /** The call needs nothing more. */
@@ -83,7 +83,7 @@ export class MemoryClientCall implements PendingCall, RunningCall {
   finish(ending: EndStatus): void {
     if (this.#over) return;
     this.#end();
-    // Never within the call that began it.
+    // Never complete synchronously.
     queueMicrotask(() => {
       if (ending.code === status.OK) this.#callback(null, this.#answer);
       else this.#callback(serviceError(ending));
@@ -96,7 +96,7 @@ export class MemoryClientCall implements PendingCall, RunningCall {
 
   #abandon(ending: EndStatus): void {
     if (this.#over) return;
-    // The request was followed by the end of this side.
+    // The request was already followed by a half-close.
     this.#wire?.reset(false);
     this.finish(ending);
   }
@@ -158,7 +158,7 @@ export class MemoryClientStream extends EventEmitter implements PendingCall, Byt
     this.#abandon(cancelledStatus);
   }
 
-  /** What comes is kept, and not more of it let in than the window holds. */
+  /** Buffers incoming messages, up to the flow control window. */
   pause(): void {
     this.#paused = true;
   }
@@ -188,7 +188,7 @@ export class MemoryClientStream extends EventEmitter implements PendingCall, Byt
   finish(ending: EndStatus): void {
     if (this.#over || this.#status !== undefined) return;
     this.#status = ending;
-    // Only a good end waits for what was not read.
+    // Only an OK status waits for unread messages.
     if (ending.code !== status.OK) this.#inbound = [];
     this.#read();
   }

@@ -7,7 +7,7 @@ import type {
 } from '../../../../src/client/connection/channel.ts';
 import type { HostClock } from './pipe.ts';
 
-/** A call that may carry what the client itself never sets. */
+/** Call options that the client library never sets. */
 export interface CallExtras {
   /** The caller's deadline from now, ms. Default: none. */
   readonly timeoutMs?: number;
@@ -19,11 +19,11 @@ export interface RawChannel extends Channel {
   stream(path: string, extras?: CallExtras): ByteStream;
 }
 
-/** How a client takes what members send. */
+/** How a client reads streams. */
 export interface Reading {
-  /** What it lets in on one stream before it has read anything. Default: that of Node. */
+  /** The initial flow control window of a stream. Default: that of Node.js. */
   readonly windowBytes?: number;
-  /** How long it takes over each message of a stream of this method, ms, as of now. Default: no time. */
+  /** The current time to read each message of this method. Default: 0. */
   readonly pauseMs?: (path: string) => number;
 }
 
@@ -31,13 +31,13 @@ export interface Reading {
 export interface ClientSockets {
   /** For ClientOptions.connect. */
   readonly connect: Connect;
-  /** The same, for calls that the client's library does not make. */
+  /** Opens a channel for calls that the client library does not make. */
   open(address: string): RawChannel;
-  /** The process is gone; the kernel of its machine resets what was connected, as far as the links let it. */
+  /** Kills the process. Its kernel resets the connections, if the links allow it. */
   kill(): void;
 }
 
-/** The way from clients to members: in memory, or that of this machine. */
+/** The transport from clients to members: in memory or over real sockets. */
 export interface ClientWire {
   /** A process of a client on a host; addresses are `host:port`. */
   connector(clientHost: string, clientClock: HostClock, reading?: Reading): ClientSockets;

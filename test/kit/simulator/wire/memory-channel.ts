@@ -5,7 +5,7 @@ import type { CallExtras, RawChannel } from './client-wire.ts';
 import type { ConnectionOptions, MemoryConnection } from './memory-connection.ts';
 import type { HostClock } from './pipe.ts';
 
-/** As the client sets them for grpc-js. */
+/** The values that the client configures for grpc-js. */
 const reconnectMsMin = 100;
 const reconnectMsMax = 1_000;
 const reconnectFactor = 1.6;
@@ -22,13 +22,13 @@ export interface MemoryChannelOptions {
 }
 
 /**
- * A client's channel to one address, as grpc-js keeps it: one connection, made at the first call and again when it has
- * ended. While none can be made, calls fail at once with why the last attempt failed, until it is time for another.
+ * A client channel to one address that behaves like grpc-js: it connects on the first call and reconnects when needed.
+ * During the backoff, calls fail immediately with the last connection error.
  */
 export class MemoryChannel implements RawChannel {
   readonly #options: MemoryChannelOptions;
   #connection: MemoryConnection | undefined;
-  /** Asked to leave, with calls on them. */
+  /** Connections that received GOAWAY and still have calls. */
   readonly #leaving = new Set<MemoryConnection>();
   #waiting: PendingCall[] = [];
   #failures = 0;

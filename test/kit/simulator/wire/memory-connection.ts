@@ -6,7 +6,7 @@ import { Inbox, Pipe } from './pipe.ts';
 import type { EndStatus } from './server-calls.ts';
 import type { ServerCall, ServingProcess } from './serving-process.ts';
 
-/** How each end notices that the other is gone without a word. */
+/** The keepalive settings with which each end detects a dead peer. */
 export interface KeepAlive {
   readonly timeMs: number;
   readonly timeoutMs: number;
@@ -20,24 +20,24 @@ export interface ConnectionOptions {
   /** See Reading. */
   readonly clientWindowBytes: number;
   readonly serverHost: string;
-  /** Whoever listens there when the opening arrives. */
+  /** The process that is listening when the connection attempt arrives. */
   readonly listener: () => ServingProcess | undefined;
   readonly number: number;
   readonly onReady: () => void;
-  /** No connection came about. */
+  /** The connection attempt failed. */
   readonly onRefused: (cause: string) => void;
-  /** The member asks to leave: no more calls on it. */
+  /** The member sent GOAWAY: no new calls. */
   readonly onGoingAway: () => void;
-  /** It is over; its calls were told. */
+  /** The connection has closed, and its calls were notified. */
   readonly onLost: () => void;
 }
 
-/** A member that takes no connection within this is given up, ms, as grpc-js does. */
+/** The connect timeout, as in grpc-js. */
 const connectMsMax = 20_000;
 
 /**
- * One connection of a client to a member, both ends of it. Each end knows only what came through its pipe; what arrives
- * for an end that is gone is answered by a reset.
+ * Both ends of one connection from a client to a member. Each end knows only what came through its pipe. A packet for a
+ * dead end causes a reset.
  */
 export class MemoryConnection {
   readonly clientHost: string;
@@ -77,14 +77,14 @@ export class MemoryConnection {
     return this.#clientState === 'ready';
   }
 
-  /** Calls of the client that are not over. */
+  /** The number of client calls in flight. */
   get calls(): number {
     return this.#calls.size + this.#queued.length;
   }
 
   // The client's end.
 
-  /** Begins a call; beyond what a member takes on one connection it waits without a word, as HTTP/2 has it. */
+  /** Starts a call. Beyond the member's concurrent stream limit it waits silently, as in HTTP/2. */
   begin(call: PendingCall): void {
     const max = this.#process?.limits.streamsPerConnectionMax ?? Infinity;
     if (this.#calls.size >= max) this.#queued.push(call);
@@ -209,7 +209,7 @@ export class MemoryConnection {
 
   // The member's end.
 
-  /** The member stops: no more calls; those that are there may end. */
+  /** Stops new calls and lets those in flight finish. */
   goAway(): void {
     if (this.#serverState !== 'open') return;
     this.#serverState = 'draining';
@@ -241,7 +241,7 @@ export class MemoryConnection {
     this.#serverInbox = new Inbox(this.#options.links.world, process.clock);
     this.#serverState = 'open';
     process.enter(this);
-    // The kernel takes the connection; its first frame comes from the process.
+    // The kernel accepts the connection; its first frame comes from the process.
     this.#serverInbox.push(() => this.#openServer(process));
   }
 
@@ -296,7 +296,7 @@ export class MemoryConnection {
     else this.#serverInbox?.push(() => this.#closeServer());
   }
 
-  // Between both.
+  // Shared by both ends.
 
   #forgetIfOver(): void {
     if (this.#clientState !== 'gone' || this.#serverState !== 'gone') return;

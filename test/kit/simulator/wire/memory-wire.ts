@@ -9,7 +9,7 @@ import type { ServeOptions } from './serving-process.ts';
 import { ServingProcess } from './serving-process.ts';
 
 export interface MemoryWireOptions extends Links {
-  /** How clients notice that a member is gone without a word. Default as the client sets it: 10 s and 5 s. */
+  /** The clients' keepalive settings. Default: 10 s and 5 s, as in the client library. */
   readonly clientKeepAlive?: KeepAlive;
 }
 
@@ -21,9 +21,9 @@ export interface MemorySockets extends ClientSockets {
 const defaultKeepAlive: KeepAlive = { timeMs: 10_000, timeoutMs: 5_000 };
 
 /**
- * HTTP/2 between clients and members without sockets: the real handlers on one side, what the client needs of grpc-js
- * on the other, and between them connections that keep order, take time, stand still while a link is cut, and end as
- * those of TCP do. Nothing is drawn at random here: `delayMs` decides.
+ * Simulates HTTP/2 between clients and members, with the real handlers on one side and a fake of grpc-js on the other.
+ * Connections keep order, have latency, stall while a link is cut, and close like TCP. Nothing here is random:
+ * `delayMs` decides.
  */
 export class MemoryWire implements ClientWire {
   readonly #options: MemoryWireOptions;

@@ -1,10 +1,10 @@
 import type { Clock, Timer } from '../../../../src/base/clock.ts';
 import type { World } from '../world/world-clock.ts';
 
-/** What the links between hosts are like now. */
+/** The current state of the links between hosts. */
 export interface Links {
   readonly world: World;
-  /** How long the next packet is under way, ms; asked once for each. */
+  /** The latency of the next packet. Called once per packet. */
   delayMs(from: string, to: string): number;
   /** True while nothing that is due gets through in this direction. */
   isCut(from: string, to: string): boolean;
@@ -16,7 +16,7 @@ export interface HostClock extends Clock {
   readonly isOver: boolean;
 }
 
-/** A packet that could not pass is tried again so much later, twice as much each time, ms. */
+/** The first retransmission delay. It doubles with each attempt. */
 const retryMsMin = 10;
 const retryMsMax = 160;
 
@@ -48,7 +48,7 @@ export class Pipe {
     this.#timer ??= world.at(this.#lastDueMs, () => this.#arrivals());
   }
 
-  /** What is under way is lost. */
+  /** Drops the packets in flight. */
   close(): void {
     this.#waiting = [];
     this.#timer?.cancel();
@@ -75,8 +75,8 @@ export class Pipe {
 }
 
 /**
- * The sockets of one end: what arrives is read at once while the process runs. While it stands still it waits, and is
- * read behind the timers that are due when the process goes on, and before what these ask for the next turn.
+ * The sockets of one end. A running process reads packets at once. A paused one reads them when it resumes: after its
+ * due timers, and before the callbacks that those schedule for the next turn.
  */
 export class Inbox {
   readonly #world: World;

@@ -27,24 +27,24 @@ export interface RigChannel {
   close(): void;
 }
 
-/** One way from a client to the probe, and what both of its ends saw. */
+/** A transport from a client to the probe service, with a log of both ends. */
 export interface Rig {
   readonly server: string[];
   readonly channel: RigChannel;
   /** Lets time pass until this holds. */
   until(what: string, holds: () => boolean): Promise<void>;
-  /** Lets so much time pass, so that what should not come would have come. */
+  /** Waits long enough for an unwanted event to show up. */
   pass(ms: number): Promise<void>;
-  /** The member's process ends without a word, or its socket does. */
+  /** Kills the member's process or its socket. */
   kill(): void;
-  /** The client's process does. */
+  /** Kills the client's process. */
   killClient(): void;
   stop(): Promise<void>;
 }
 
 type Stream = ServerDuplexStream<Buffer, Buffer>;
 
-/** Handlers that do what the bytes of a request say and note all that they are told. */
+/** Handlers that follow the instructions in a request and log all their events. */
 export function probe(log: string[]): Service {
   const definition: ServiceDefinition = bytesService('probe.Probe', { Ask: 'unary', Talk: 'bidi' });
   const refusal = (): ReturnType<typeof callStatusOf> =>
@@ -59,7 +59,7 @@ export function probe(log: string[]): Service {
         call.on('cancelled', () => log.push(`ask ${text} is over: ${call.cancelled}`));
         if (text === 'echo') callback(null, call.request);
         else if (text === 'refuse') callback(refusal());
-        // Else: no answer.
+        // Otherwise, never respond.
       },
       Talk: (stream: Stream) => {
         log.push('opened');
@@ -143,7 +143,7 @@ export async function socketRig(): Promise<Rig> {
   };
 }
 
-/** Between a client and its member, so that the connection can end on the member's side as that of a killed client. */
+/** A proxy that can end the member's connection as if the client had been killed. */
 async function tcpProxy(toPort: number): Promise<{ readonly port: number; end(): void; close(): void }> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -173,7 +173,7 @@ function same(bytes: Buffer): Buffer {
   return bytes;
 }
 
-/** The same in memory, with all that a test may turn. */
+/** The in-memory rig, with controls for tests. */
 export class MemoryRig implements Rig {
   readonly world = new WorldClock();
   readonly clientMachine = new MachineClock(this.world);
@@ -239,7 +239,7 @@ export function heard(stream: ByteStream): string[] {
   return log;
 }
 
-/** What of an error a client goes by. */
+/** The parts of an error that a client depends on. */
 export function told(error: ServiceError): string {
   const [details] = error.metadata.get('grpc-status-details-bin');
   const bytes = Buffer.isBuffer(details) ? details.toString('hex') : 'none';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../../src/base/clock.ts';
 
-/** What HTTP/2 lets through on one stream until its receiver has read some of it; the default of Node. */
+/** The default HTTP/2 flow control window of a stream in Node.js. */
 export const windowBytes = 65_535;
-/** Messages not taken beyond which a stream of Node in object mode asks its writer to wait. */
+/** The high-water mark of a Node.js stream in object mode. */
 const untakenMax = 16;
 
 interface Message {
@@ -11,22 +11,22 @@ interface Message {
 }
 
 /**
- * What one side of a stream has still to send: a message leaves while there is room in the window, and counts as taken
- * once all of it has fitted in.
+ * The outgoing messages of one side of a stream. A message is sent while the window has capacity, and its write
+ * completes once all of it fits.
  */
 export class SendQueue {
   readonly #clock: Clock;
   readonly #transmit: (bytes: Buffer) => void;
   #room: number;
   #waiting: Message[] = [];
-  /** Left, but not wholly fitted into the window. */
+  /** A message that was sent but does not fully fit in the window yet. */
   #last: Message | undefined;
   #taken: (() => void)[] = [];
   #untaken = 0;
   #onEmpty: (() => void) | undefined;
   #closed = false;
 
-  /** @param room What the receiver lets in before it has read anything, bytes. */
+  /** @param room The initial window in bytes. */
   constructor(clock: Clock, transmit: (bytes: Buffer) => void, room: number = windowBytes) {
     this.#clock = clock;
     this.#transmit = transmit;
@@ -50,21 +50,21 @@ export class SendQueue {
     this.#pump();
   }
 
-  /** Called once everything has been sent, and told to be taken. */
+  /** Calls back once all messages are sent and their write callbacks have run. */
   whenEmpty(callback: () => void): void {
     if (this.#closed) return;
     this.#onEmpty = callback;
     this.#pump();
   }
 
-  /** The receiver has read so much. */
+  /** The receiver has read this many bytes. */
   credit(bytes: number): void {
     if (this.#closed) return;
     this.#room += bytes;
     this.#pump();
   }
 
-  /** Nothing more is sent, and nothing told. */
+  /** Stops sending and drops the callbacks. */
   close(): void {
     this.#closed = true;
     this.#waiting = [];
@@ -81,7 +81,7 @@ export class SendQueue {
     while (this.#room > 0) {
       const message = this.#waiting.shift();
       if (message === undefined) break;
-      // Five bytes of gRPC before each.
+      // Each gRPC message has a 5-byte prefix.
       this.#room -= message.bytes.length + 5;
       this.#transmit(message.bytes);
       if (this.#room < 0) this.#last = message;
@@ -94,7 +94,7 @@ export class SendQueue {
     onEmpty();
   }
 
-  /** Told behind the turn: never within the call that wrote. */
+  /** Runs the write callback after this turn, never synchronously. */
   #take({ onTaken }: Message): void {
     this.#taken.push(onTaken);
     if (this.#taken.length > 1) return;

@@ -10,18 +10,18 @@ export interface EndStatus {
   readonly metadata: Metadata;
 }
 
-/** Messages that a stream which is paused still takes in, as one of Node in object mode does. */
+/** The number of messages that a paused stream still buffers, as in Node.js object mode. */
 const readAheadMax = 16;
 
-/** What every call of a member can say of its caller. */
+/** Information about the caller. */
 export interface CallOrigin {
   readonly peer: string;
   readonly clock: Clock;
-  /** Until the caller's deadline as it was told, ms; undefined where there is none. */
+  /** The timeout that the caller sent, if any. */
   readonly timeoutMs: number | undefined;
 }
 
-/** What the handlers of a member ask of a grpc-js call, for both kinds. */
+/** The part of a grpc-js call that unary and stream handlers both use. */
 class MemoryServerCall extends EventEmitter {
   readonly metadata = new Metadata();
   cancelled = false;
@@ -59,19 +59,19 @@ export class MemoryUnaryCall extends MemoryServerCall {
   }
 }
 
-/** What a stream of a member does to the wire. */
+/** The transport operations of a member's stream. */
 export interface ServerStreamWire {
   message(bytes: Buffer): void;
   end(status: EndStatus): void;
-  /** So much was read. */
+  /** Returns window capacity for bytes that were read. */
   credit(bytes: number): void;
-  /** What the client lets in on one stream before it has read anything, bytes. */
+  /** The client's initial flow control window. */
   readonly windowBytes: number;
 }
 
 /**
- * The member's side of a bidirectional stream, as grpc-js shows it to a handler: messages come while it flows, a write
- * tells when it was taken, `end` or an `error` ends it behind what was written, and `cancelled` is told at every end.
+ * The member's side of a bidirectional stream, as grpc-js presents it. Messages arrive while it is flowing, and writes
+ * have callbacks. `end` or an `error` closes it after pending writes. It always emits `cancelled` at the end.
  */
 export class MemoryServerStream extends MemoryServerCall {
   readonly #wire: ServerStreamWire;
@@ -132,11 +132,11 @@ export class MemoryServerStream extends MemoryServerCall {
 
   resume(): void {
     this.#flowing = true;
-    // As streams of Node do: not within the caller.
+    // Asynchronous, as in Node.js streams.
     queueMicrotask(() => this.#read());
   }
 
-  // What follows is for the wire.
+  // Methods for the transport.
 
   /** A message came in, or the end of the client's side. */
   receive(bytes: Buffer | undefined): void {
@@ -172,7 +172,7 @@ export class MemoryServerStream extends MemoryServerCall {
     this.#reading = false;
   }
 
-  /** Gives back the room of messages that are in memory here. */
+  /** Returns window capacity for the messages buffered here. */
   #takeIn(): void {
     while (this.#credited < Math.min(readAheadMax, this.#inbound.length)) {
       const bytes = this.#inbound[this.#credited];

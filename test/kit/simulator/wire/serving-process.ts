@@ -13,13 +13,13 @@ import { MemoryServerStream } from './server-calls.ts';
 import { runUnary } from './unary-server.ts';
 
 export interface ServeOptions extends OwnApis {
-  /** Of the member's process, its serving side. */
+  /** The clock of the member's serving side. */
   readonly clock: HostClock;
   readonly limits?: Partial<GrpcLimits>;
-  /** Served besides. */
+  /** Additional services. */
   readonly services?: readonly Service[];
   readonly observer?: GrpcObserver;
-  /** A fault of the member's own: its owner ends the process. */
+  /** Reports an internal error. The owner then ends the process. */
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -30,7 +30,7 @@ export interface ServerCall {
   reset(): void;
 }
 
-/** A service as grpc-js takes it, its messages bytes. */
+/** A grpc-js service whose messages are raw bytes. */
 export type Service = Pick<GrpcService, 'definition' | 'implementation'>;
 
 interface Method {
@@ -48,11 +48,11 @@ const silent: GrpcObserver = {
   unknownFields: () => undefined,
 };
 
-/** What a stream that is cut by a stop tells its client, as the gRPC front end does. */
+/** The retry delay sent on streams that a shutdown ends, as in the real gRPC front end. */
 const stoppingRetryAfterMs = 100;
 const drainPollMs = 10;
 
-/** The gRPC front end of one life of a member: the real handlers, and the connections that have reached it. */
+/** The gRPC front end of one member process: the real handlers and their connections. */
 export class ServingProcess {
   readonly clock: HostClock;
   readonly limits: GrpcLimits;
@@ -86,8 +86,8 @@ export class ServingProcess {
   }
 
   /**
-   * The member stops: it takes no more connections, tells its streams so, and lets calls end; those left after
-   * `graceMs` are cut. Resolves when the last connection has gone.
+   * Shuts down gracefully: accepts no new connections, notifies streams, and cancels the calls that remain after
+   * `graceMs`. Resolves when the last connection has closed.
    */
   close(graceMs: number = 0): Promise<void> {
     if (this.#state !== 'listening') return Promise.resolve();
@@ -101,7 +101,7 @@ export class ServingProcess {
     return new Promise((resolve) => this.#awaitEmpty(this.clock.monotonicMs() + graceMs, resolve));
   }
 
-  /** The process is gone. Its machine's kernel resets what was connected, as far as the links let it. */
+  /** Kills the process. Its kernel resets the connections, if the links allow it. */
   kill(): void {
     if (this.#state === 'gone') return;
     if (this.#state === 'listening') this.#onGone();
@@ -109,7 +109,7 @@ export class ServingProcess {
     for (const connection of this.#connections) connection.killServer(true);
   }
 
-  // What follows is for the connections.
+  // Methods for the connections.
 
   enter(connection: MemoryConnection): void {
     this.#connections.add(connection);
@@ -119,7 +119,7 @@ export class ServingProcess {
     this.#connections.delete(connection);
   }
 
-  /** Undefined where the call was answered or refused already. */
+  /** Returns undefined if the call has already completed or was rejected. */
   accept(
     path: string,
     request: Buffer | undefined,

@@ -14,9 +14,9 @@ export interface RunningUnary {
 }
 
 /**
- * Hands a request to a unary handler and its answer to the wire, once. Undefined where it was refused before.
+ * Runs a unary handler and sends its response once. Returns undefined if the call was rejected first.
  *
- * @param handler A string: nobody implements this path.
+ * @param handler A string if the path is unimplemented.
  */
 export function runUnary(
   handler: unknown,
@@ -66,7 +66,7 @@ export function runUnary(
       if (bytes !== null && bytes !== undefined) wire.message(bytes);
       finish({ code: status.OK, details: 'OK', metadata: new Metadata() });
     }
-    // grpc-js says so at the end of every call, however it ended.
+    // grpc-js emits `cancelled` at the end of every call, however it ended.
     queueMicrotask(() => call.cancel());
   });
   return over

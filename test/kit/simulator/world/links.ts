@@ -1,15 +1,15 @@
 import type { Random } from '../../../../src/base/random.ts';
 
-/** How one direction between two hosts is now. */
+/** The state of one direction between two hosts. */
 interface Link {
-  /** Why it carries nothing: each reason is lifted on its own. */
+  /** The reasons why it is cut. Each is healed separately. */
   readonly cuts: Set<string>;
-  /** Milliseconds on top of the usual way, and how much of that varies. */
+  /** The extra latency and its jitter. */
   slowMs: number;
   jitterMs: number;
 }
 
-/** What carries packets is told where a direction opens or closes. */
+/** A transport that is notified when a direction is cut or healed. */
 export interface LinkCarrier {
   cut(from: string, to: string): void;
   heal(from: string, to: string): void;
@@ -33,7 +33,7 @@ export class Links {
     return (this.#links.get(`${from} ${to}`)?.cuts.size ?? 0) > 0;
   }
 
-  /** From half a millisecond to one and a half where nothing is wrong. */
+  /** The latency: 0.5 to 1.5 ms on a healthy link. */
   delayMs(from: string, to: string): number {
     const base = 0.5 + this.#random.below('delay', 1_000) / 1_000;
     const link = this.#links.get(`${from} ${to}`);

@@ -2,24 +2,24 @@ import { setFlagsFromString } from 'node:v8';
 import { runInThisContext } from 'node:vm';
 
 /**
- * Lets every promise that can go on do so, at once. Works outside of promises only: called from within one it does
- * nothing. A turn of Node's loop would do the same, and cost as much as a step of the simulation.
+ * Runs all pending microtasks synchronously. Does nothing if called from a microtask. An event loop turn would do the
+ * same, but costs as much as a simulation step.
  */
 export const drainMicrotasks: () => void = compile();
 
 function compile(): () => void {
-  // It stays on: what is compiled when it is first called, or again after a while, would not be understood otherwise.
+  // The flag stays on, because V8 compiles lazily and may recompile later.
   setFlagsFromString('--allow-natives-syntax');
-  // In a text of its own, since no other tool reads the natives of V8.
+  // In a string, because other tools cannot parse V8's natives syntax.
   return runInThisContext('(() => { %PerformMicrotaskCheckpoint(); })') as () => void;
 }
 
-/** The same from within a promise, by a turn of Node's loop. */
+/** Drains the microtasks from within a promise, by waiting for an event loop turn. */
 export function settled(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
-/** Runs `work` outside of promises, and resolves behind it. */
+/** Runs `work` outside any microtask, then resolves. */
 export function outsidePromises(work: () => void): Promise<void> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {

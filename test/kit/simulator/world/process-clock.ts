@@ -8,7 +8,7 @@ import type { World } from './world-clock.ts';
 export class MachineClock {
   readonly world: World;
   #rate: number;
-  /** Where the rate was set last: by the world's clock and by this one. */
+  /** The time of the last rate change, by the world clock and by this one. */
   #sinceWorldMs = 0;
   #sinceMs = 0;
   #wallOffsetMs = 0;
@@ -29,7 +29,7 @@ export class MachineClock {
     return this.#sinceMs + (this.world.monotonicMs() - this.#sinceWorldMs) * this.#rate;
   }
 
-  /** When it was by the world's clock that this one showed this. */
+  /** Converts a time of this clock to world time. */
   worldMsAt(ms: number): number {
     if (ms >= this.#sinceMs) return this.#sinceWorldMs + (ms - this.#sinceMs) / this.#rate;
     const former = this.#former.findLast((one) => one.ms <= ms);
@@ -47,16 +47,15 @@ export class MachineClock {
     this.#rate = rate;
   }
 
-  /** As a time server or an operator sets it. */
+  /** Steps the wall clock, as a time server or an operator would. */
   jumpWall(ms: number): void {
     this.#wallOffsetMs += ms;
   }
 }
 
 /**
- * The clock of one process: after its end nothing that it asked for comes any more, and while it is frozen what becomes
- * due is held. When it goes on, it does as Node does: first the timers that are due, then what lies in its sockets,
- * then what waits for the turn.
+ * The clock of one process. Callbacks are dropped after the process ends, and held while it is frozen. On resuming, it
+ * follows the order of Node.js: due timers, then sockets, then next-turn callbacks.
  */
 export class ProcessClock implements Clock {
   readonly #machine: MachineClock;
@@ -84,7 +83,7 @@ export class ProcessClock implements Clock {
     this.#held ??= [];
   }
 
-  /** Runs what was held. Whatever lies in sockets comes behind it. */
+  /** Runs the held callbacks. Socket reads follow them. */
   thaw(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
@@ -102,7 +101,7 @@ export class ProcessClock implements Clock {
   setTimer(ms: number, callback: () => void): Timer {
     if (this.#ended) return nothing;
     const { world, rate } = this.#machine;
-    // A timer that is under way when the rate changes keeps its instant; drift changes little within one.
+    // A pending timer keeps its due time if the rate changes. The error is small.
     const dueMs = world.monotonicMs() + Math.max(1, Math.ceil(ms)) / rate;
     const call = new Call(callback);
     call.timer = world.at(dueMs, () => this.#run(call));
@@ -124,8 +123,8 @@ export class ProcessClock implements Clock {
 }
 
 /**
- * What a process has asked for; without its callback once it was cancelled, which it can be also while it is held, by
- * what goes before it when the process goes on.
+ * A scheduled callback, which cancelling clears. A held call can still be cancelled by one that runs before it when the
+ * process resumes.
  */
 class Call implements Timer {
   callback: (() => void) | undefined;

@@ -4,21 +4,21 @@ import type { Probe, ProbeTarget } from '../../../../src/registry/health/probe.t
 import type { KeyText } from '../types.ts';
 
 const { CHECK_FAILURE_TIMEOUT: timeout } = rollcall.v1.CheckFailure;
-/** An answer takes so long, ms. */
+/** The response time of a check. */
 const answerMs = 2;
 
-/** The instances as members find them when they check. Each one works unless a fault is in the way. */
+/** The targets of health checks. Each is healthy unless a fault affects it. */
 export class Targets {
   readonly #broken = new Set<(key: KeyText) => boolean>();
   readonly #blind = new Map<string, number>();
 
-  /** These do not answer, until what it returns is called. */
+  /** Makes the matching instances unresponsive. Returns a function that heals them. */
   break(which: (key: KeyText) => boolean): () => void {
     this.#broken.add(which);
     return () => this.#broken.delete(which);
   }
 
-  /** This member reaches no instance, until what it returns is called. */
+  /** Makes all instances unreachable from this member. Returns a function that heals the fault. */
   blind(member: string): () => void {
     this.#blind.set(member, (this.#blind.get(member) ?? 0) + 1);
     return () => this.#blind.set(member, (this.#blind.get(member) ?? 1) - 1);
@@ -28,7 +28,7 @@ export class Targets {
     return [...this.#broken].some((isMeant) => isMeant(key));
   }
 
-  /** How a process on this machine checks. */
+  /** The health probe of a process on this machine. */
   probeOf(member: string, clock: Clock, tell: (key: KeyText, failure: number) => void): Probe {
     return (target, signal) =>
       new Promise((resolve) => {
@@ -46,7 +46,7 @@ export class Targets {
   }
 }
 
-/** The path of its check names an instance. */
+/** The check path that identifies an instance. */
 export function pathOf(key: KeyText): string {
   return `/${key}`;
 }

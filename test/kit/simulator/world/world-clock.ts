@@ -1,16 +1,16 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Clock, Timer } from '../../../../src/base/clock.ts';
 
-/** True time, as the clocks of machines are made from it. */
+/** True time, from which the machine clocks derive. */
 export interface World extends Clock {
   /** Runs `callback` at an instant of `monotonicMs`, also between two milliseconds. */
   at(dueMs: number, callback: () => void): Timer;
 }
 
-/** What is asked for, and the way to call it off. A class: a run makes hundreds of thousands of them. */
+/** A cancellable callback. It is a class because a run creates hundreds of thousands. */
 class Waiting implements Timer {
   readonly dueMs: number;
-  /** Decides between equal times: what was asked for earlier comes earlier. */
+  /** Breaks ties in scheduling order. */
   readonly sequence: number;
   callback: (() => void) | undefined;
 
@@ -26,9 +26,8 @@ class Waiting implements Timer {
 }
 
 /**
- * True time of a simulated world. It stands still until `step`, which goes straight to the next instant at which
- * something is due and runs one callback. At one instant timers come first, in the order of asking, then what asked for
- * the next turn.
+ * The true time of a simulation. It advances only in `step`, which jumps to the next due time and runs one callback. At
+ * one instant, timers run first, in scheduling order, then next-turn callbacks.
  */
 export class WorldClock implements World {
   #nowMs = 0;
@@ -65,7 +64,7 @@ export class WorldClock implements World {
     return waiting;
   }
 
-  /** Runs one callback, at most at `endMs`; false where nothing more is due by then, and time is at `endMs`. */
+  /** Runs the next callback due by `endMs`. If there is none, advances to `endMs` and returns false. */
   step(endMs: number): boolean {
     for (;;) {
       const waiting = this.#take(endMs);
