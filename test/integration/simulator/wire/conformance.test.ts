@@ -6,11 +6,11 @@ import { heard, MemoryRig, socketRig, told } from '../../../kit/simulator/wire/r
 const ask = '/probe.Probe/Ask';
 const talk = '/probe.Probe/Talk';
 
-/** What both ends of a scene saw; a kind of wire is as good as the other where these are equal. */
+/** The events at both ends of a scene. Two transports are equivalent if these are equal. */
 interface Seen {
   readonly client: readonly string[];
   readonly server: readonly string[];
-  /** When a write is told to be taken, against what else happens, is left open. */
+  /** The order of write callbacks relative to other events is unspecified. */
   readonly taken: number;
 }
 
@@ -29,7 +29,7 @@ function answerTo(rig: Rig, text: string, extras: { timeoutMs?: number } = {}): 
 
 const serverIsDone = (rig: Rig) => (): boolean => rig.server.some((line) => /cancelled true|is over: true/.test(line));
 
-/** Each waits for what must come, and then long enough for what must not. */
+/** Each scene waits for its expected events, then long enough to reveal unexpected ones. */
 const scenes: Readonly<Record<string, Scene>> = {
   'an answer': async (rig) => {
     const { log } = answerTo(rig, 'echo');
@@ -44,7 +44,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   'a deadline': async (rig) => {
     const { log } = answerTo(rig, 'hang', { timeoutMs: 60 });
     await rig.until('the deadline', () => log.length > 0 && serverIsDone(rig)());
-    // Which words, and which of the two ends is first, is left open.
+    // The wording, and which end times out first, are unspecified.
     return log.map((line) => line.replace(/Deadline exceeded[^(]*\(.*\)/, 'late'));
   },
   'a call that is cancelled': async (rig) => {
@@ -151,7 +151,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
 };
 
-/** Of a client that is gone: only what the member sees of it. */
+/** Scenes with a dead client, which compare only the member's side. */
 const clientScenes: Readonly<Record<string, Scene>> = {
   'a client that is gone in the middle of a stream': async (rig) => {
     const stream = rig.channel.stream(talk);
@@ -199,7 +199,7 @@ afterEach(async () => {
   for (const rig of rigs.splice(0)) await rig.stop();
 });
 
-describe('both ends see the same over memory as over sockets', () => {
+describe('the in-memory transport behaves like real sockets', () => {
   for (const [name, scene] of Object.entries({ ...scenes, ...clientScenes })) {
     it(`${name}`, async () => {
       const [memory, sockets] = [await play(scene, new MemoryRig()), await play(scene, await socketRig())];
@@ -208,21 +208,21 @@ describe('both ends see the same over memory as over sockets', () => {
     });
   }
 
-  it('a connection that is refused', async () => {
+  it('a refused connection', async () => {
     const texts: string[] = [];
     for (const rig of [new MemoryRig(), await socketRig()]) {
       rigs.push(rig);
       rig.kill();
       const { log } = answerTo(rig, 'echo');
       await rig.until('the refusal', () => log.length > 0);
-      // Addresses differ, and what is said of the resolution of names.
+      // Addresses and name resolution details differ.
       texts.push(log[0]?.replace(/ (?:member|127\.0\.0\.1):\d+.*$/, '') ?? '');
     }
     expect(texts[0]).toBe('UNAVAILABLE No connection established. Last error: Error: connect ECONNREFUSED');
     expect(texts[1]).toBe(texts[0]);
   });
 
-  it('a reader that stops holds up the writer at the window', async () => {
+  it('a paused reader blocks the writer once the window is full', async () => {
     for (const rig of [new MemoryRig(), await socketRig()]) {
       rigs.push(rig);
       const stream = rig.channel.stream(talk);

@@ -36,7 +36,7 @@ async function played(seed: number, mix: WorkloadMix, left: readonly number[] = 
 
 // Whole runs: twenty seconds on slow cores that do other work too.
 describe('simulated clients', () => {
-  it('do everything that a client can do, are told by checkers that all is well, and come to an end', async () => {
+  it('perform every kind of action and finish without violations', async () => {
     const { report, events } = await played(11, even);
     expect(report.breach).toBeUndefined();
     const seen = new Set<string>();
@@ -66,15 +66,15 @@ describe('simulated clients', () => {
     }
   });
 
-  it('take nothing back from a process that took over, however they come back', async () => {
+  it('never take an instance back from a replacement process', async () => {
     const { report, events } = await played(13, { ...even, actions: 250, writes: 1, reads: 1, leases: 0, watches: 0 });
     expect(report.breach).toBeUndefined();
     const clients = new Set(events.flatMap((event) => (event.kind === 'invoked' ? [event.operation.client] : [])));
-    // Of some host a second process did what the first had done.
+    // On some host, a second process replaced the first.
     expect([...clients].some((name) => name.endsWith('.2'))).toBe(true);
   });
 
-  it('do the same for the same seed, and what they did before where an action is left out', async () => {
+  it('are deterministic, and keep their other actions if one is omitted', async () => {
     const mix = { ...even, actions: 60 };
     const [one, other] = [await played(14, mix), await played(14, mix)];
     expect(one.report.breach).toBeUndefined();
@@ -91,8 +91,8 @@ describe('simulated clients', () => {
   });
 });
 
-describe('what an action draws', () => {
-  it('is its own, whatever others draw', () => {
+describe('the random source of an action', () => {
+  it('is independent of other actions', () => {
     const draws = (ordinal: number): number[] => {
       const draw = new Draw(7, ordinal);
       return [draw.below(1_000), draw.within(5, 9), draw.below(2 ** 40)];
@@ -103,7 +103,7 @@ describe('what an action draws', () => {
     expect(seeds.size).toBe(5_000);
   });
 
-  it('follows weights, and is nothing where all are zero', () => {
+  it('follows the weights, and returns undefined if all are zero', () => {
     const draw = new Draw(1, 1);
     const drawn = Array.from({ length: 1_000 }, () => draw.weighted({ often: 9, seldom: 1, never: 0 }));
     const often = drawn.filter((name) => name === 'often').length;
@@ -115,7 +115,7 @@ describe('what an action draws', () => {
 });
 
 describe('keys', () => {
-  it('retire at the second outcome that nobody knows', () => {
+  it('are retired after two unknown outcomes', () => {
     const keys = new KeySpace();
     const all = (): Set<string> => {
       const draw = new Draw(1, 1);
@@ -140,7 +140,7 @@ describe('an outcome', () => {
   const error = (reason: 'SUPERSEDED' | 'NOT_PROPOSED' | 'TIMEOUT', mayHaveApplied: boolean): ClientError =>
     new ClientError('UNAVAILABLE', reason, '', { mayHaveApplied });
 
-  it('is open exactly where a write may have been applied', () => {
+  it('is unknown exactly if a write may have been applied', () => {
     expect(rejected(error('SUPERSEDED', false), true).kind).toBe('refused');
     expect(rejected(error('SUPERSEDED', true), true).kind).toBe('unknown');
     expect(rejected(error('NOT_PROPOSED', false), true).kind).toBe('failed');
@@ -148,15 +148,15 @@ describe('an outcome', () => {
     expect(rejected(error('TIMEOUT', true), false).kind).toBe('failed');
   });
 
-  it('is none where a client was told what none may be told', () => {
+  it('is not recorded for an unexpected error, which is rethrown', () => {
     const internal = new ClientError('INTERNAL', 'INTERNAL', '');
     expect(() => rejected(internal, true)).toThrow(internal);
     expect(() => rejected(new Error('other'), true)).toThrow('other');
   });
 });
 
-describe('a stream that is interrupted', () => {
-  it('is a fault of the member that breaks a promise, and none of one that ends', () => {
+describe('a stream error', () => {
+  it('is a bug if the member violates a guarantee, but not if it shuts down', () => {
     const isFault = (code: ClientError['code'], reason: ClientError['reason']): boolean =>
       isStreamFault(new ClientError(code, reason, 'told'));
     expect(isStreamFault(ClientError.badAnswer('a:1', 'revision 3 behind 5'))).toBe(true);

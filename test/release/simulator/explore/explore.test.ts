@@ -11,10 +11,10 @@ import { Search } from '../../../kit/simulator/explore/search.ts';
 import { setUp, situations } from '../../../kit/simulator/explore/situations.ts';
 import { Walk } from '../../../kit/simulator/explore/walk.ts';
 
-// Every search has a bound of its own, so no time is needed.
+// Every search has a state limit, so no deadline is needed.
 const host: JobHost = { nowMs: () => 0, progress: () => {}, untilMs: 1, comparedPaths: 20 };
 
-/** A core that takes its vote from the disk and forgets whom it was for, as a planted fault. */
+/** A mutant core that forgets its vote when it restarts. */
 function forgetful(Core: typeof RaftCore): typeof RaftCore {
   return class extends Core {
     constructor(...[config, initial]: ConstructorParameters<typeof RaftCore>) {
@@ -41,7 +41,7 @@ describe('the explorer', () => {
     glass = await loadGlass();
   });
 
-  it('exhausts an election without a breach', async () => {
+  it('explores an election exhaustively without a violation', async () => {
     const budget = { ...noBudget, campaigns: 1 };
     const job: Job = { kind: 'complete', name: 'one election', budget, statesMax: 1_000_000 };
     const result = await runJob(job, host);
@@ -50,13 +50,13 @@ describe('the explorer', () => {
     expect(result.count).toBeGreaterThan(1_000);
   });
 
-  it.each(situations.map((situation) => situation.name))('finds no breach from %s', async (name) => {
+  it.each(situations.map((situation) => situation.name))('finds no violation from %s', async (name) => {
     const result = await runJob({ kind: 'situation', name, statesMax: 2_000 }, host);
     expect(result.breach).toBeUndefined();
     expect(result.complete || result.count >= 2_000).toBe(true);
   });
 
-  it('finds no breach in 20,000 random steps, in which everything happens', () => {
+  it('finds no violation in 20,000 random steps that cover every kind of event', () => {
     const result = new Walk(RaftCore, { seed: 7, steps: 20_000 }).run();
     expect(result.breach?.what).toBeUndefined();
     expect(result.steps).toBeGreaterThanOrEqual(20_000);
@@ -64,12 +64,12 @@ describe('the explorer', () => {
     expect(Math.min(elections, commits, reads, crashes, snapshots, changes)).toBeGreaterThan(0);
   });
 
-  it('walks the same way from the same seed', () => {
+  it('repeats a walk for the same seed', () => {
     const walked = (): object => new Walk(RaftCore, { seed: 11, steps: 2_000 }).run();
     expect(walked()).toEqual(walked());
   });
 
-  it('finds a planted fault by search, and the path of the breach is the shortest', () => {
+  it('detects a mutant by search, with the shortest path', () => {
     const script = setUp(forgetful(glass.Core), situationNamed('split-vote'));
     const budget = { ...noBudget, crashes: 1 };
     const found = new Search(script.cluster, { budget, termMax: 9, statesMax: 50_000 }).run().breach;
@@ -78,7 +78,7 @@ describe('the explorer', () => {
     expect(found?.path.map((move) => move.input.kind)).toEqual(['crash', 'deliver', 'persist']);
   });
 
-  it('finds a planted fault by walks, shrinks the walk, and its text replays it', () => {
+  it('detects a mutant by a random walk, then shrinks and replays the path', () => {
     const Hasty = hasty(RaftCore);
     const found = new Walk(Hasty, { seed: 3, steps: 20_000 }).run().breach;
     if (found === undefined) throw new Error('not found');
@@ -93,7 +93,7 @@ describe('the explorer', () => {
     expect(followText(RaftCore, least.text).breach).toBeUndefined();
   });
 
-  it('leads a copy of a core its own way', () => {
+  it('runs a copy of a core independently of the original', () => {
     const cluster = new Cluster(glass.Core, 3);
     const original = cluster.hosts[0];
     if (original === undefined) throw new Error('no member');

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { mutantNames, mutantText, plant } from '../../../kit/simulator/explore/mutant-hunt.ts';
 
-// Hunting them takes minutes (`scripts/test/explore.ts --mutants all`); that each still fits the sources is seen here.
-describe('planted faults of the core', () => {
+// Detecting them takes minutes (`scripts/test/explore.ts --mutants all`). These tests check only that they apply.
+describe('mutants of the Raft core', () => {
   let directory = '';
 
   beforeEach(() => {
@@ -19,14 +19,14 @@ describe('planted faults of the core', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('are ten at least', () => {
+  it('number at least ten', () => {
     expect(mutantNames().length).toBeGreaterThanOrEqual(10);
   });
 
-  it.each(mutantNames())('%s says what is wrong, and applies', (name) => {
+  it.each(mutantNames())('%s has a description and applies', (name) => {
     expect(mutantText(name)).toMatch(/^[A-Z].*\.\n/s);
     expect(() => plant(name, directory)).not.toThrow();
-    // Once more, it does not fit any longer: the first time has changed something.
+    // A second application fails, which shows that the first changed something.
     expect(() => plant(name, directory)).toThrow('does not apply');
   });
 });

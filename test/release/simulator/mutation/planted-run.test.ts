@@ -25,7 +25,7 @@ function bugOf(name: string, before: string, after: string): ReturnType<typeof p
   return plantedBug(name, `${head}--- a/src/a.ts\n+++ b/src/a.ts\n@@ -1 +1 @@\n-${before}\n+${after}\n`);
 }
 
-/** Finds `wrong` and `weak` in src/a.ts, goes on without an end at `hang`, and fails without a word at `crash`. */
+/** A fake simulator: detects `wrong` and `weak` in src/a.ts, hangs on `hang`, and fails silently on `crash`. */
 const simulator = `
   const text = require('node:fs').readFileSync('src/a.ts', 'utf8');
   if (text.includes('hang')) setInterval(() => {}, 1000);
@@ -39,8 +39,8 @@ const simulator = `
 `;
 const command = JSON.stringify([process.execPath, '-e', simulator, '--']);
 
-describe('runPlantedBugs', () => {
-  it('tells for each bug by which checker it was found, not found, or why nobody knows', async () => {
+describe('runMutants', () => {
+  it('reports each mutant as detected by a checker, undetected or inconclusive', async () => {
     writeFileSync(join(root, 'src/a.ts'), 'right\n');
     const copies = copiesNow();
     const said: string[] = [];
@@ -76,7 +76,7 @@ describe('runPlantedBugs', () => {
   });
 });
 
-it('begins at the known seed of a bug, and checks each seed once without a bug', async () => {
+it('starts at the known seed of a mutant, and runs each control seed once', async () => {
   writeFileSync(join(root, 'src/a.ts'), 'right\n');
   const log = join(root, 'controls');
   const logControl = `if (process.argv[1] === '--seed') fs.appendFileSync(${JSON.stringify(log)}, process.argv[2]);`;
@@ -94,8 +94,8 @@ it('begins at the known seed of a bug, and checks each seed once without a bug',
   expect(readFileSync(log, 'utf8')).toBe('17');
 });
 
-describe('a breach that the sources have without the bug', () => {
-  it('counts for nothing', async () => {
+describe('a violation that also occurs without the mutant', () => {
+  it('is not counted', async () => {
     writeFileSync(join(root, 'src/a.ts'), 'weak\n');
     const [result] = await runPlantedBugs({
       bugs: [bugOf('found', 'weak', 'wrong')],
@@ -126,7 +126,7 @@ describe('boundedRun', () => {
     expect(outcome).toMatchObject({ exitCode: undefined, timedOut: true, standardOutput: 'up\n' });
   });
 
-  it('tells exit code and both outputs, and passes lines on as they come', async () => {
+  it('returns the exit code, stdout and stderr, and streams lines', async () => {
     const lines: string[] = [];
     const script = "console.log('one'); process.stdout.write('two'); console.error('three'); process.exitCode = 3;";
     const outcome = await boundedRun([process.execPath, '-e', script], {
@@ -143,13 +143,13 @@ describe('boundedRun', () => {
     expect(lines).toEqual(['one', 'two']);
   });
 
-  it('rejects where the program is not there', async () => {
+  it('rejects if the program does not exist', async () => {
     await expect(boundedRun([join(root, 'none')], { directory: root, limitMs: 1_000 })).rejects.toThrow(/ENOENT/);
   });
 });
 
-describe('the command of the simulator', () => {
-  it('gets its options behind the injected words', () => {
+describe('the simulator command', () => {
+  it('appends its options to an injected command', () => {
     const options = '--until-breach --minutes 3 --first-seed 7 --workers 1';
     expect(simulatorCommand('["a","b"]', 3, 7).join(' ')).toBe(`a b ${options}`);
     const finding = { seed: '9', checker: 'c', profile: 'leases' };
@@ -158,7 +158,7 @@ describe('the command of the simulator', () => {
     expect(() => simulatorCommand('"a"', 1, 1)).toThrow(/expected a JSON list/);
   });
 
-  it('means a breach only with exit code 1 and its line', () => {
+  it('reports a violation only with exit code 1 and a BREACH line', () => {
     const outcome = { timedOut: false, elapsedMs: 1, standardOutput: 'BREACH seed=3 checker=c d', standardError: '' };
     expect(simulatorFinding({ ...outcome, exitCode: 1 })).toEqual({ seed: '3', checker: 'c', profile: 'mixed' });
     expect(simulatorFinding({ ...outcome, exitCode: 0 })).toBeUndefined();
@@ -168,8 +168,8 @@ describe('the command of the simulator', () => {
   });
 });
 
-describe('plantedTable', () => {
-  it('has the slowest first, and the median with what was not found as endless', () => {
+describe('mutantTable', () => {
+  it('lists the slowest first, and counts undetected mutants as infinite in the median', () => {
     const bug = bugOf('a', 'b', 'c');
     const of = (seconds: number, checker?: string): PlantedResult => {
       return {
@@ -184,7 +184,7 @@ describe('plantedTable', () => {
     expect(table.at(-1)).toBe('2 of 3 found; median 3.0 s');
   });
 
-  it('takes the middle of an even number', () => {
+  it('computes the median of an even number of values', () => {
     expect([medianOf([4, 1, 3, 2]), medianOf([5]), medianOf([])]).toEqual([2.5, 5, Infinity]);
   });
 });

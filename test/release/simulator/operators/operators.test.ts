@@ -10,7 +10,7 @@ import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { drainMicrotasks, outsidePromises } from '../../../kit/simulator/world/microtasks.ts';
 import { WorldClock } from '../../../kit/simulator/world/world-clock.ts';
 
-/** What came of the orders of operators, where nothing else happens to the members. */
+/** Runs admin operations without other faults and returns the results. */
 async function ordered(seed: number, names: readonly string[]) {
   const plan = planRun(seed, 'chaos', new SeededRandom(seed));
   const events: SimEvent[] = [];
@@ -32,7 +32,7 @@ async function ordered(seed: number, names: readonly string[]) {
   return { breach, notes, memberships, last: memberships.at(-1), events };
 }
 
-/** A cluster alone, without clients and faults; what its members say when they end. */
+/** A cluster without clients or faults, which records why its members exit. */
 function bareCluster() {
   const ids = ['a', 'b', 'c'];
   const { setup } = planRun(3, 'chaos', new SeededRandom(3));
@@ -69,8 +69,8 @@ function bareCluster() {
   return { cluster, memberships, ends, advance };
 }
 
-describe('a member that asks to be taken in', () => {
-  it('ends where another one is found at its address, and comes in once its own is', async () => {
+describe('a joining member', () => {
+  it('exits if its address leads to another member, and joins once the address is correct', async () => {
     const { cluster, memberships, ends, advance } = bareCluster();
     for (const member of cluster.members) cluster.start(member);
     await advance(5_000);
@@ -90,7 +90,7 @@ describe('a member that asks to be taken in', () => {
 });
 
 describe('operators of a simulated cluster', () => {
-  it('bring members in, take others out, and leave machines that have gone alone', async () => {
+  it('add and remove members, and do not restart removed ones', async () => {
     const { breach, notes, memberships, last, events } = await ordered(3, [
       'join-voter',
       'order-remove',
@@ -101,7 +101,7 @@ describe('operators of a simulated cluster', () => {
     expect(notes).toContain('a removed member ends');
     const removed = last?.removed ?? [];
     expect(removed.length).toBeGreaterThan(0);
-    // Whoever is out of the cluster has come to its end, and is not started again.
+    // Removed members have exited and are not restarted.
     for (const id of removed) {
       const own = events.filter((event) => (event.kind === 'down' || event.kind === 'started') && event.member === id);
       expect(own.at(-1)).toMatchObject({ kind: 'down', how: 'ended' });
@@ -109,7 +109,7 @@ describe('operators of a simulated cluster', () => {
     expect(last?.voters.length).toBeGreaterThanOrEqual(3);
   });
 
-  it('replace the dead, promote learners and hand over', async () => {
+  it('replace dead members, promote learners and transfer leadership', async () => {
     const names = ['join-learner', 'order-promote', 'order-replace', 'order-transfer'];
     const { breach, notes, memberships } = await ordered(5, names);
     expect(breach).toBeUndefined();
@@ -119,7 +119,7 @@ describe('operators of a simulated cluster', () => {
     }
   });
 
-  it('have a weight each, and one kind of trouble in the midst of a change', () => {
+  it('have weighted faults, including a failure during a membership change', () => {
     expect(membershipFaults.every(({ weight, area }) => weight > 0 && area === 'membership')).toBe(true);
     expect(membershipFaults.map(({ name }) => name)).toContain('order-in-trouble');
   });

@@ -6,8 +6,8 @@ import type { SeedReport, SeedRun } from '../../../kit/simulator/run/run-seed.ts
 import { SeedPool, tellWork } from '../../../kit/simulator/run/seed-pool.ts';
 
 /**
- * Ends at seed 2, is killed at 3, stands still at 4, works without end at 5, takes long on a busy machine at 6, and
- * answers all others with their seed.
+ * A fake worker: exits on seed 2, is killed on 3, stalls on 4, spins on 5, is slow as on a busy machine on 6, and
+ * echoes all other seeds.
  */
 const worker = `
   process.on('disconnect', () => process.exit(0));
@@ -59,7 +59,7 @@ function isRunning(pid: number): boolean {
 }
 
 describe('the pool of workers', () => {
-  it('tells a seed that ends, kills or holds up its worker as a breach, and goes on with the others', async () => {
+  it('reports a seed that exits, kills or hangs its worker as a violation, and continues', async () => {
     const { pool, reports } = poolOf([1, 2, 3, 4, 5, 6, 7], worker);
     await pool.run();
     const told = reports
@@ -76,7 +76,7 @@ describe('the pool of workers', () => {
     ]);
   });
 
-  it('hears of a worker that works, and not of one that waits', async () => {
+  it('gets CPU reports from a busy worker, but not from an idle one', async () => {
     const told: number[] = [];
     const stop = tellWork((cpuMs) => told.push(cpuMs), 50);
     await vi.waitFor(() => {
@@ -90,7 +90,7 @@ describe('the pool of workers', () => {
     expect(told).toEqual(told.toSorted((one, other) => one - other));
   });
 
-  it('leaves no process and no seed behind that was not asked for, when it is stopped', async () => {
+  it('ends its workers and takes no more seeds when stopped', async () => {
     const { pool, reports, left } = poolOf(
       Array.from({ length: 1_000 }, (_, i) => i + 10),
       worker,
@@ -102,7 +102,7 @@ describe('the pool of workers', () => {
     expect(reports.filter(({ traceHash }) => isRunning(Number(traceHash)))).toEqual([]);
   });
 
-  it('tells that no worker can be started', async () => {
+  it('rejects if a worker cannot start', async () => {
     const { pool } = poolOf([1], 'process.exit(3);');
     await expect(pool.run()).rejects.toThrow('a worker has ended its process with 3 before its first seed');
   });

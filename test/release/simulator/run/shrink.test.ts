@@ -14,8 +14,8 @@ function needs(faults: readonly number[], actions: readonly number[]) {
   return { fails, runs: () => runs };
 }
 
-describe('the reduction of a run', () => {
-  it('leaves what the breach needs, and nothing else', async () => {
+describe('shrinking a run', () => {
+  it('keeps only the faults and actions that the violation needs', async () => {
     const { fails } = needs([3, 17], [250, 251]);
     const small = await shrink({
       run: { seed: 7, profile: 'mixed' },
@@ -29,8 +29,8 @@ describe('the reduction of a run', () => {
     expect(upTo(400).filter((one) => !small.withoutActions?.includes(one))).toEqual([250, 251]);
   });
 
-  it('goes on from what was left out before', async () => {
-    // With either of the faults 5 and 6 it does not break: what was left out must stay so.
+  it('preserves earlier omissions', async () => {
+    // Fault 5 or 6 hides the violation, so both must stay omitted.
     const fails = async ({ withoutFaults = [], withoutActions = [] }: SeedRun): Promise<boolean> =>
       [5, 6].every((one) => withoutFaults.includes(one)) && !withoutFaults.includes(9) && !withoutActions.includes(3);
     const small = await shrink({
@@ -45,7 +45,7 @@ describe('the reduction of a run', () => {
     expect(small.withoutActions).toEqual([1, 2, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  it('ends at its bound with something that still fails', async () => {
+  it('stops at the run limit with a case that still fails', async () => {
     const { fails, runs } = needs(upTo(24), upTo(400));
     const small = await shrink({
       run: { seed: 7, profile: 'mixed' },

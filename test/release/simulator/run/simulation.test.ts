@@ -32,7 +32,7 @@ function short(withoutFaults: readonly number[] = []) {
 }
 
 describe('a simulated run', () => {
-  it('is the same each time, to its last event', async () => {
+  it('is deterministic down to the last event', async () => {
     const [first, second] = [short(), short()];
     const reports = [await first.run(), await second.run()];
     expect(reports[0]?.breach).toBeUndefined();
@@ -59,18 +59,18 @@ describe('a simulated run', () => {
     );
   });
 
-  it('keeps its other faults where one is left out', async () => {
+  it('keeps its other faults if one is omitted', async () => {
     const [whole, part] = [short(), short([1])];
     await whole.run();
     await part.run();
     expect(whole.faults.length).toBeGreaterThan(5);
     expect(part.faults.some((fault) => fault.startsWith('1 '))).toBe(false);
-    // Which fault a number is depends on what fits when it comes: most fit.
+    // The kind of a fault depends on which kinds apply at its time, and most do.
     const same = part.faults.filter((fault) => whole.faults.includes(fault));
     expect(same.length).toBeGreaterThan(part.faults.length / 2);
   });
 
-  it('tells what nobody waited for as a breach', async () => {
+  it('reports an unhandled rejection as a violation', async () => {
     const plan = planRun(seed, 'mixed', new SeededRandom(seed));
     const simulation = new Simulation({ plan });
     simulation.unhandled(new Error('lost'));
@@ -85,12 +85,12 @@ describe('a simulated run', () => {
     expect(plans[0]).not.toEqual(plans[1]);
   });
 
-  it('has a name of its own for every fault', () => {
+  it('has a unique name for every fault', () => {
     expect(new Set(allFaults.map(({ name }) => name)).size).toBe(allFaults.length);
     expect(allFaults.length).toBeGreaterThan(50);
   });
 
-  it('gives a report that passes between processes', async () => {
+  it('returns a serializable report', async () => {
     const report = await runSeed({ seed, profile: 'chaos', withoutFaults: [], withoutActions: [] });
     expect(structuredClone(report)).toEqual(report);
     expect(report.virtualMs).toBeGreaterThan(60_000);

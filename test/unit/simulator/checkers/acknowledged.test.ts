@@ -16,7 +16,7 @@ import {
 const other = 'default/api/two';
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 
-/** Asks, applies what the command does, and answers with these fields. */
+/** Sends a request, applies its command, and responds with these fields. */
 function call(story: Story, action: Action, body: CommandBody | undefined, fields: Partial<Ok>): void {
   const operation = story.invoke(action);
   if (body !== undefined) story.apply(body);
@@ -30,7 +30,7 @@ function batch(...names: readonly string[]): CommandBody {
 }
 
 describe('the checker of acknowledged writes', () => {
-  it('passes what was done as it was answered', () => {
+  it('accepts responses that match the log', () => {
     const story = new Story();
     story.register(1);
     story.register(2);
@@ -47,7 +47,7 @@ describe('the checker of acknowledged writes', () => {
     expect(story.breaches.filter(({ checker }) => checker === 'acknowledged')).toEqual([]);
   });
 
-  it('waits for a log that comes later, and sees at the end what never came', () => {
+  it('waits for the log to catch up, and detects missing writes at the end', () => {
     const story = new Story();
     const operation = story.invoke(registerAction(1));
     const applied = story.entry(registerBody(registerAction(1)));
@@ -63,7 +63,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(lost, 'acknowledged', 'acknowledged at revision 1, the log ends at index 0 revision 0');
   });
 
-  it('sees what waited turn out otherwise', () => {
+  it('detects a mismatch once the log catches up', () => {
     const story = new Story();
     story.invoke(registerAction(2));
     const operation = story.invoke(registerAction(1));
@@ -78,7 +78,7 @@ describe('the checker of acknowledged writes', () => {
     ['another lease', { leaseId: 9 }, 'answered with lease 9'],
     ['an earlier revision', { revision: 1 }, 'when it was asked 1 was known already'],
   ];
-  it.each(registers)('sees a registration answered with %s', (_what, fields, text) => {
+  it.each(registers)('detects a registration acknowledged with %s', (_what, fields, text) => {
     const story = new Story();
     story.register(1, { key: other });
     const action = registerAction(2);
@@ -86,7 +86,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(story, 'acknowledged', 'register default/api/one value 2', text);
   });
 
-  it('sees a registration without its effect, or with another', () => {
+  it('detects a registration with a missing or wrong effect', () => {
     const story = new Story();
     story.invoke(registerAction(2));
     call(story, registerAction(1), registerBody(registerAction(2)), { incarnation: 1 });
@@ -97,7 +97,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(leased, 'acknowledged', 'is persistent, the log has value 1 incarnation 1 at 1 lease 1');
   });
 
-  it('sees an update that is not there, of another incarnation, or that changed nothing', () => {
+  it('detects an update that is lost, hits another incarnation, or changes nothing', () => {
     const lost = new Story();
     lost.register(1);
     call(lost, { kind: 'update', key, value: 2, incarnation: 1 }, undefined, { changed: false });
@@ -116,7 +116,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(same, 'acknowledged', 'acknowledged as changed at revision 2');
   });
 
-  it('sees a removal that left what it removed, took another, or removed nothing', () => {
+  it('detects a removal that keeps its target, removes another instance, or removes nothing', () => {
     const left = new Story();
     left.register(1);
     call(left, { kind: 'deregister', key, incarnation: 0 }, undefined, { existed: false });
@@ -136,7 +136,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(another, 'acknowledged', 'removed at revision 3 what was value 2 incarnation 2');
   });
 
-  it('sees half a batch, a lease given twice, one of another kind, and one that has not ended', () => {
+  it('detects a partial batch, and a lease that is granted twice, of the wrong kind, or not ended', () => {
     const half = new Story();
     call(half, { kind: 'batch', keys: [key, other], values: [1, 2] }, batch(key), {});
     expectBreach(half, 'acknowledged', 'where default/api/two is nothing');
@@ -158,7 +158,7 @@ describe('the checker of acknowledged writes', () => {
     expectBreach(alive, 'acknowledged', 'revoke lease 1: acknowledged');
   });
 
-  it('sees a session answered with an incarnation that is not the one it holds', () => {
+  it('detects a session response with the wrong incarnation', () => {
     const story = new Story();
     call(story, { kind: 'open-session', ttlMs: 5_000 }, { kind: 'open-session', ttlMs: 5_000 }, { leaseId: 1 });
     const action = registerAction(1, { lifetime: 'session', leaseId: 1 });

@@ -31,8 +31,8 @@ function tell(story: Story, fields: Partial<HeldBySession>): void {
   story.tell({ kind: 'holds', client: 'x', held: { ...usual, ...fields } });
 }
 
-describe('the checker of holdings', () => {
-  it('passes a session that knows what it has, and what it has lost', () => {
+describe('the session instance checker', () => {
+  it('accepts a session that knows which instances it holds and has lost', () => {
     const story = held();
     tell(story, {});
     story.register(2, {}, [], 'y');
@@ -40,14 +40,14 @@ describe('the checker of holdings', () => {
     expectClean(story);
   });
 
-  it('sees a session that was not told of what it lost', () => {
+  it('detects a session that was not notified of a lost instance', () => {
     const story = held();
     story.register(2, {}, [], 'y');
     tell(story, {});
     expectBreach(story, 'holdings', 'session 1 of x believes to hold', 'as incarnation 1: value 2 incarnation 2');
   });
 
-  it('sees what is gone, and what has another incarnation', () => {
+  it('detects a held instance that is gone or has another incarnation', () => {
     const gone = held();
     gone.deregister();
     tell(gone, {});
@@ -57,13 +57,13 @@ describe('the checker of holdings', () => {
     expectBreach(other, 'holdings', 'as incarnation 2: value 1 incarnation 1');
   });
 
-  it('sees an instance that its session does not know of', () => {
+  it('detects an instance that its session does not know of', () => {
     const story = held();
     tell(story, { instances: [] });
     expectBreach(story, 'holdings', `does not know that it holds ${key}`);
   });
 
-  it('sees a session that is not live although all is quiet', () => {
+  it('detects a session that is not live after the cluster has settled', () => {
     for (const state of ['connecting', 'uncertain', 'ended'] as const) {
       const story = held();
       tell(story, { state });

@@ -4,12 +4,12 @@ import { expectBreach, expectClean, Story } from '../../../kit/simulator/checker
 
 const ttlMs = 5_500;
 const tickMs = 11;
-/** Behind a pause: by the fastest clock of a story, and less what a side counts of it. */
+/** The minimum lifetime with a pause: by the fastest clock, minus the ticks that count during the pause. */
 const leastMs = 5_000 - (2 * tickMs) / 1.1;
 
 const expire: CommandBody = { kind: 'expire-lease', leaseId: 1, epoch: 1, term: 1 };
 
-/** Leader "a" stands still between these moments; the lease is granted at 1,000. */
+/** Leader "a" is paused between these moments; the lease is granted at 1,000. */
 function paused(fromMs: number, toMs: number): Story {
   const of = (member: string, least: number, most: number) => {
     const ms = member === 'a' ? Math.max(0, Math.min(most, toMs) - Math.max(least, fromMs)) : 0;
@@ -23,15 +23,15 @@ function paused(fromMs: number, toMs: number): Story {
   return story;
 }
 
-describe('the checker of the time of leases', () => {
-  it('passes a lease that lives its time beside the pauses of its leader', () => {
+describe('the lease time checker', () => {
+  it('accepts a lease that lives for its TTL plus the pauses of its leader', () => {
     const story = paused(2_000, 3_000);
     story.wait(leastMs + 1_000);
     story.apply(expire);
     expectClean(story);
   });
 
-  it('sees one that ends for the time in which its leader stood still', () => {
+  it('detects an expiry that counts a pause of the leader', () => {
     const story = paused(2_000, 3_000);
     story.wait(leastMs + 999);
     story.apply(expire);
@@ -39,7 +39,7 @@ describe('the checker of the time of leases', () => {
     expectBreach(story, 'lease-time', text, 'it stood still for 1000');
   });
 
-  it('counts from the last sign of life that was answered', () => {
+  it('counts from the last acknowledged renewal', () => {
     const renewed = (): Story => {
       const story = paused(3_000, 4_000);
       story.wait(1_000);
@@ -59,7 +59,7 @@ describe('the checker of the time of leases', () => {
     expectBreach(early, 'lease-time', 'since a sign of life at 2500 it stood still for 1000');
   });
 
-  it('counts no pause of before the lead, nor one of another member', () => {
+  it('ignores pauses before the election and pauses of other members', () => {
     const before = paused(500, 1_000);
     before.wait(5_000);
     before.apply(expire);

@@ -10,7 +10,7 @@ import {
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
 const ttlMs = 5_500;
-/** By the fastest clock of a story. */
+/** The TTL by the fastest clock. */
 const leastMs = 5_000;
 
 function expire(leaseId = 1, epoch = 1): CommandBody {
@@ -28,7 +28,7 @@ function leased(client = 'x'): Story {
   return story;
 }
 
-/** Asked now and answered 100 ms later. */
+/** Sends a renewal, which gets its response 100 ms later. */
 function renew(story: Story, existed: boolean, client = 'x'): void {
   const operation = story.invoke({ kind: 'renew', leaseId: 1, ttlMs }, client);
   story.wait(100);
@@ -43,8 +43,8 @@ function look(story: Story): void {
   story.tell({ kind: 'note', text: '' });
 }
 
-describe('the checker of leases', () => {
-  it('passes a lease that ends in its time, and is not renewed behind it', () => {
+describe('the lease checker', () => {
+  it('accepts a lease that expires on time and is not renewed afterwards', () => {
     const story = leased();
     renew(story, true);
     story.wait(leastMs - 100);
@@ -53,7 +53,7 @@ describe('the checker of leases', () => {
     expectClean(story);
   });
 
-  it('sees one that ends early after its registration, by the fastest clock', () => {
+  it('detects an early expiry after a registration, by the fastest clock', () => {
     const early = leased();
     early.wait(leastMs - 101);
     early.apply(expire());
@@ -64,7 +64,7 @@ describe('the checker of leases', () => {
     expectClean(just);
   });
 
-  it('sees one that ends early after a grant, a session, a renewal or an attach', () => {
+  it('detects an early expiry after a grant, a session start, a renewal or an attach', () => {
     const grant = new Story();
     const granted = grant.invoke({ kind: 'grant', ttlMs });
     grant.apply({ kind: 'grant-lease', ttlMs });
@@ -93,7 +93,7 @@ describe('the checker of leases', () => {
     expectBreach(attached, 'leases', 'lease 1 ended at 9099', 'register default/api/two value 2 lease');
   });
 
-  it('sees a renewal acknowledged for what had ended meanwhile, or before it was asked', () => {
+  it('detects an acknowledged renewal of a lease that ended before or during the call', () => {
     const meanwhile = leased();
     meanwhile.wait(leastMs);
     const operation = meanwhile.invoke({ kind: 'renew', leaseId: 1, ttlMs });
@@ -115,7 +115,7 @@ describe('the checker of leases', () => {
     expectBreach(emptied, 'leases', 'lease 1 ended at 1100 by emptied, which is before');
   });
 
-  it('counts what the library was answered by itself, whenever that is told', () => {
+  it('counts background renewals, whenever they are recorded', () => {
     const told = leased();
     told.wait(3_000);
     told.tell({ kind: 'kept', client: 'x', leaseId: 1, sinceMs: 3_000 });
@@ -139,7 +139,7 @@ describe('the checker of leases', () => {
     expectClean(story);
   });
 
-  it('sees an instance that goes although its lease has not ended', () => {
+  it('detects an instance that is removed before its lease ends', () => {
     const story = leased();
     const applied = story.entry({
       kind: 'deregister',
@@ -166,7 +166,7 @@ describe('the checker of leases', () => {
     expectBreach(gone, 'leases', 'as lease-expired, its lease has not ended');
   });
 
-  it('sees what an ended lease still holds, and what is put on it', () => {
+  it('detects instances that remain on an ended lease or are added to it', () => {
     const holds = leased();
     holds.wait(leastMs);
     const applied = holds.entry(expire());
@@ -193,7 +193,7 @@ describe('the checker of leases', () => {
   // Settled at 3,100: (5,500 + 3,000) / 0.9 later it is late.
   const lateMs = 2_000 + Math.ceil((ttlMs + 3_000) / 0.9);
 
-  it('sees a lease without its client that stands too long in the phase of liveness', () => {
+  it('detects an abandoned lease that expires late in the liveness phase', () => {
     const story = leased();
     story.tell({ kind: 'client-gone', client: 'x' });
     liveness(story);
@@ -205,7 +205,7 @@ describe('the checker of leases', () => {
     expectBreach(story, 'leases', 'lease 1 of 5500 ms, renewed last at 1100, holds default/api/one');
   });
 
-  it('gives one time to live more for each change of leader', () => {
+  it('allows one extra TTL for each leader change', () => {
     const story = leased();
     story.tell({ kind: 'client-gone', client: 'x' });
     liveness(story);
@@ -219,7 +219,7 @@ describe('the checker of leases', () => {
     expectBreach(story, 'leases', 'holds default/api/one');
   });
 
-  it('holds nothing late that is or may be renewed', () => {
+  it('does not report a late expiry if the lease may have been renewed', () => {
     const renewed = leased();
     liveness(renewed);
     for (let i = 0; i < 20; i++) {

@@ -10,7 +10,7 @@ const discover: Action = {
   filtered: false,
 };
 
-/** A story whose checkers of the log are shut out: what is told here is told by clients alone. */
+/** Ignores the log checkers, so that only the clients' observations count. */
 function only(story: Story): string {
   const found = story.breaches.find(({ checker }) => checker === 'linearizability');
   return found?.text ?? '';
@@ -20,8 +20,8 @@ function answered(story: Story, action: Action, outcome: Outcome, client = 'x'):
   story.return(story.invoke(action, client), outcome);
 }
 
-describe('the checker of linearizability', () => {
-  it('passes a run of all kinds of calls', ({ expect }) => {
+describe('the linearizability checker', () => {
+  it('accepts a run of all kinds of calls', ({ expect }) => {
     const story = new Story();
     story.register(1);
     const open = story.invoke(registerAction(2), 'y');
@@ -42,7 +42,7 @@ describe('the checker of linearizability', () => {
     expectClean(story);
   });
 
-  it('sees a read of what was overwritten before, and a removal of what is there', ({ expect }) => {
+  it('detects a read of an overwritten value, and a wrong removal result', ({ expect }) => {
     const read = new Story();
     read.register(1);
     const before = read.seen();
@@ -66,7 +66,7 @@ describe('the checker of linearizability', () => {
     expect(only(missing)).toContain(key);
   });
 
-  it('sees a batch of which half is gone, and a refusal that cannot be', ({ expect }) => {
+  it('detects a half-lost batch and an impossible rejection', ({ expect }) => {
     const batch = new Story();
     const keys = [key, 'default/api/two'];
     answered(batch, { kind: 'batch', keys, values: [1, 2] }, { kind: 'ok', revision: 1, member: 'a' });
@@ -88,7 +88,7 @@ describe('the checker of linearizability', () => {
     expect(only(update)).toContain(key);
   });
 
-  it('leaves out keys of sessions, stale and filtered reads, and pages that are no cut', ({ expect }) => {
+  it('skips session keys, stale and filtered reads, and inconsistent pages', ({ expect }) => {
     const story = new Story();
     story.register(1);
     const nothing = { kind: 'ok', revision: 1, member: 'a', instances: [] } as const;

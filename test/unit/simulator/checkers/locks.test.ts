@@ -20,7 +20,7 @@ function setUp(): { readonly story: TableStory; readonly change: (command: LockC
   return { story, change };
 }
 
-it('the checker of locks accepts a lock that passes on when its lease has ended', () => {
+it('the lock checker accepts a handover after the lease of the holder ends', () => {
   const { change, story } = setUp();
   story.apply({ kind: 'revoke-lease', leaseId: 1 }, '');
   change({ kind: 'release', leaseId: 1, term: 1 });
@@ -28,19 +28,19 @@ it('the checker of locks accepts a lock that passes on when its lease has ended'
   expect(story.end()).toBe('');
 });
 
-it('the checker of locks finds a call that is told to have the lock of another one', () => {
+it('the lock checker detects a caller that gets the token of another holder', () => {
   const { story } = setUp();
   story.call(asked, { fence: 1 });
   expect(story.end()).toMatch(/it got the token 1, the log says otherwise/);
 });
 
-it('the checker of locks finds a lock that is left to an ended lease', () => {
+it('the lock checker detects a lock still held by an ended lease', () => {
   const { story } = setUp();
   story.apply({ kind: 'revoke-lease', leaseId: 1 }, '');
   expect(story.end()).toMatch(/job is left to lease 1/);
 });
 
-it('the checker of locks accepts the answer of an earlier attempt', () => {
+it('the lock checker accepts the result of an earlier attempt', () => {
   const { story } = setUp();
   const unlock = { kind: 'unlock', namespace: 'default', name: 'job', leaseId: 1, call: 1 } as const;
   const body = { kind: 'change-table', table: 'locks', command: encodeLockCommand(unlock) } as const;
@@ -48,7 +48,7 @@ it('the checker of locks accepts the answer of an earlier attempt', () => {
   expect(story.end()).toBe('');
 });
 
-it('the checker of locks finds a second holder', () => {
+it('the lock checker detects a second holder', () => {
   const { story } = setUp();
   const owner = { leaseId: 2, identity: 'a', origin: 'o', reason: '' };
   const command = encodeLockCommand({

@@ -28,7 +28,7 @@ function plain(index: number, term: number): Entry {
   return { index, term, hash: `${index}-${term}`, data: new Uint8Array(0) };
 }
 
-/** A cluster of a, b and c, as observers tell of it. */
+/** Feeds the checker the events of a cluster of a, b and c. */
 class Told {
   readonly breaches: string[] = [];
   readonly known = new KnownMemberships(['a', 'b', 'c']);
@@ -76,8 +76,8 @@ class Told {
   }
 }
 
-describe('the reading of a membership entry', () => {
-  it('finds what was written, by other means', () => {
+describe('the independent membership decoder', () => {
+  it('decodes an encoded membership', () => {
     const said = { ...membership('abd', 'abc', 'e', ['x', 'yy']), learnersNext: [learner('c')] };
     const data = encodeMembership(said);
     expect(isMembershipEntry(data)).toBe(true);
@@ -95,8 +95,8 @@ describe('the reading of a membership entry', () => {
   });
 });
 
-describe('the checker of memberships', () => {
-  it('passes a learner that becomes a voter, and one that takes the place of another', () => {
+describe('the membership checker', () => {
+  it('accepts a learner that is promoted, and one that replaces a voter', () => {
     const told = new Told();
     const entries = [
       plain(1, 1),
@@ -116,7 +116,7 @@ describe('the checker of memberships', () => {
     expect(told.known.newest.membership.removed).toEqual(['c']);
   });
 
-  it('passes a leader that goes on from a joint state which it found in its log', () => {
+  it('accepts a leader that leaves an inherited joint state', () => {
     const told = new Told();
     told.append(1, 1, plain(1, 1), change(2, 1, membership('abd', 'abc')));
     told.append(2, 1, plain(3, 2));
@@ -124,19 +124,19 @@ describe('the checker of memberships', () => {
     expect(told.breaches).toEqual([]);
   });
 
-  it('sees a second change while the first is not committed', () => {
+  it('detects a second change while the first is not committed', () => {
     const told = new Told();
     told.append(1, 1, plain(1, 1), change(2, 1, membership('abc', '', 'd')), change(3, 1, membership('abc', '', 'de')));
     expect(told.breaches[0]).toContain('that of entry 2 is not committed');
   });
 
-  it('sees a change before anything of the own term is committed', () => {
+  it('detects a change before the leader has committed an entry of its term', () => {
     const told = new Told();
     told.append(2, 1, plain(2, 2), change(3, 2, membership('abc', '', 'd')));
     expect(told.breaches[0]).toContain('has committed nothing of its term');
   });
 
-  it('sees voters that change so that two majorities need not meet', () => {
+  it('detects a voter change that allows disjoint quorums', () => {
     const told = new Told();
     told.append(1, 1, plain(1, 1), change(2, 1, membership('cde', '', '', ['a', 'b'])));
     expect(told.breaches[0]).toContain('could decide without the others');
@@ -159,7 +159,7 @@ describe('the checker of memberships', () => {
     expect(meets).toBeUndefined();
   });
 
-  it('sees who comes back after its removal, and a removal that is forgotten', () => {
+  it('detects a removed member that returns, and a forgotten removal', () => {
     const told = new Told();
     const first = [plain(1, 1), change(2, 1, membership('ab', '', '', ['c']))];
     told.append(1, 1, ...first);
@@ -172,7 +172,7 @@ describe('the checker of memberships', () => {
     expect(forgets.breaches[0]).toContain('that c was removed is forgotten');
   });
 
-  it('sees votes that do not count: of learners, of strangers, of one half of a joint state', () => {
+  it('detects an election won through learners, non-members, or one half of a joint state', () => {
     const learners = new Told();
     const first = [plain(1, 1), change(2, 1, membership('abc', '', 'd'))];
     learners.append(1, 1, ...first);
@@ -193,7 +193,7 @@ describe('the checker of memberships', () => {
     expect(right.breaches).toEqual([]);
   });
 
-  it('passes a leader that left a committed joint state, told nobody, and is elected again', () => {
+  it('accepts the reelection of a leader that left a committed joint state without sending that entry', () => {
     const joint = [plain(1, 1), change(2, 1, membership('ade', 'abc'))];
     const again = (member: string, lastIndex: number): readonly string[] => {
       const told = new Told();
@@ -209,7 +209,7 @@ describe('the checker of memberships', () => {
     expect(again('d', 3)).toHaveLength(1);
   });
 
-  it('sees a snapshot with another membership, and who is told of a removal that never was', () => {
+  it('detects a snapshot with the wrong membership, and a false removal notice', () => {
     const told = new Told();
     const first = [plain(1, 1), change(2, 1, membership('abc', '', 'd'))];
     told.committed(...first);
@@ -227,8 +227,8 @@ describe('the checker of memberships', () => {
   });
 });
 
-describe('by which memberships an entry may have been counted', () => {
-  it('names the one in force, those that follow, and what a committed joint state goes on to', () => {
+describe('the memberships that may have committed an entry', () => {
+  it('include the one in effect, later ones, and the successor of a committed joint state', () => {
     const told = new Told();
     const texts = (term: number, index: number, counted: number): string[] =>
       told.known
@@ -237,7 +237,7 @@ describe('by which memberships an entry may have been counted', () => {
     expect(texts(1, 1, 0)).toEqual(['abc/']);
     told.append(1, 1, plain(1, 1), change(2, 1, membership('abd', 'abc')));
     expect(texts(1, 1, 0)).toEqual(['abc/', 'abd/abc']);
-    // Its own entry is in its log: the one before counts no more.
+    // Once the entry is in the leader's log, the previous membership no longer counts.
     expect(texts(1, 2, 1)).toEqual(['abd/abc']);
     told.committed(change(2, 1, membership('abd', 'abc')));
     expect(texts(1, 3, 2)).toEqual(['abd/abc', 'abd/']);

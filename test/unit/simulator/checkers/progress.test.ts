@@ -7,8 +7,8 @@ import {
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
-describe('the checker of progress', () => {
-  it('passes a run in which everything is answered and all members stand at one state', () => {
+describe('the progress checker', () => {
+  it('accepts a run in which all calls complete and all members converge', () => {
     const story = new Story();
     const slow = story.invoke({ kind: 'grant', ttlMs: 1_000 });
     story.wait(100_000);
@@ -24,7 +24,7 @@ describe('the checker of progress', () => {
     expectClean(story);
   });
 
-  it('sees what is answered late, or not at all, in the phase of liveness', () => {
+  it('detects a late or missing response in the liveness phase', () => {
     const late = new Story();
     late.tell({ kind: 'phase', phase: 'liveness' });
     const operation = late.invoke({ kind: 'grant', ttlMs: 1_000 });
@@ -39,7 +39,7 @@ describe('the checker of progress', () => {
     expectBreach(never, 'progress', 'no answer in 30001 ms');
   });
 
-  it('sees what is open at the end, but not of a client that has left', () => {
+  it('detects calls still open at the end, except those of dead clients', () => {
     const open = new Story();
     open.invoke({ kind: 'grant', ttlMs: 1_000 });
     open.end();
@@ -51,7 +51,7 @@ describe('the checker of progress', () => {
     expectClean(left);
   });
 
-  it('sees a member that stays behind or has another state, and that none is there', () => {
+  it('detects a lagging or diverged member, and a cluster with no member running', () => {
     const behind = new Story();
     behind.applyOn(behind.entry(), 'a', 'b');
     behind.end();

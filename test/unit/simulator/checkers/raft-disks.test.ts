@@ -123,7 +123,7 @@ function elected(): Told {
 }
 
 describe('the checker of messages against disks', () => {
-  it('passes what was synced before it was said', () => {
+  it('accepts messages whose state was synced first', () => {
     const told = elected();
     told.sent(ask('c', 7, true), vote('c', 1, false), heartbeat(0));
     told.set('a', { lastIndex: 5 });
@@ -134,7 +134,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toEqual([]);
   });
 
-  it('passes a commit that was counted in an earlier lead, and told to nobody then', () => {
+  it('accepts an unannounced commit from an earlier term of the same leader', () => {
     const told = elected();
     told.set('a', { lastIndex: 5 });
     told.set('b', { lastIndex: 5 });
@@ -145,7 +145,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toEqual([]);
   });
 
-  it('sees a vote that is not on disk, for another or for itself', () => {
+  it('detects an unsynced vote, including a vote for itself', () => {
     const other = new Told();
     other.set('b', { term: 1, vote: '' });
     other.sent(vote('a', 1));
@@ -156,7 +156,7 @@ describe('the checker of messages against disks', () => {
     expect(own.breaches[0]).toContain('a votes for a in term 3');
   });
 
-  it('sees a term that is told before it is on disk, once more in the next life', () => {
+  it('detects a term that is sent before it is synced, also after a restart', () => {
     const told = elected();
     told.sent(accept('b', 0, 2));
     expect(told.breaches[0]).toContain('b tells of term 2 in a append-reply');
@@ -169,7 +169,7 @@ describe('the checker of messages against disks', () => {
     expect(again.breaches[0]).toContain('b tells of term 1 in a append-reply, nothing is synced');
   });
 
-  it('sees an acknowledgement of more than is on disk', () => {
+  it('detects an acknowledgement of unsynced entries', () => {
     const told = elected();
     told.set('b', { lastIndex: 3 });
     told.sent(accept('b', 4));
@@ -177,7 +177,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toEqual([`raft-disks: ${text}`]);
   });
 
-  it('sees a commit that no majority of disks holds: the own count, a count of another term, nobody', () => {
+  it('detects a commit without a synced majority: unsynced leader, acks from another term, or no acks', () => {
     const own = elected();
     own.set('a', { lastIndex: 3 });
     own.set('b', { lastIndex: 4 });
@@ -196,7 +196,7 @@ describe('the checker of messages against disks', () => {
     expect(nobody.breaches[0]).toContain('nobody has it on disk');
   });
 
-  it('passes what new voters hold behind a joint state that was committed and told to nobody, and only then', () => {
+  it('accepts a quorum of the new voters only if it follows an unannounced commit of the joint state', () => {
     for (const [held, breaches] of [
       [4, 0],
       [3, 1],
@@ -219,7 +219,7 @@ describe('the checker of messages against disks', () => {
     }
   });
 
-  it('sees a start that finds less than was synced', () => {
+  it('detects synced entries that are missing after a restart', () => {
     const told = elected();
     told.set('b', { lastIndex: 4 });
     for (const [base, count] of [
@@ -238,7 +238,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toEqual(['raft-disks: b (life 2) finds a log that ends at 3, it was synced up to 4']);
   });
 
-  it('passes a damaged log that is said to be, and sees a vote before it is repaired', () => {
+  it('accepts reported log corruption, and detects a vote before the repair', () => {
     const told = elected();
     told.set('b', { lastIndex: 4 });
     told.down('b');
@@ -253,7 +253,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toHaveLength(1);
   });
 
-  it('passes a log that begins anew behind the snapshot that had come, and only there', () => {
+  it('accepts a restarted log only at the index of a received snapshot', () => {
     const told = elected();
     const base = { index: 3, term: 2, hash: '3-2' };
     told.set('b', { lastIndex: 4 });
@@ -268,7 +268,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toHaveLength(1);
   });
 
-  it('asks for nothing where a write was under way, had failed, or the directory is not its own', () => {
+  it('skips the recovery check after a pending or failed write, or on a wrong directory', () => {
     const told = elected();
     told.set('b', { lastIndex: 4, isWriting: true });
     told.down('b');
@@ -290,7 +290,7 @@ describe('the checker of messages against disks', () => {
     expect(told.breaches).toHaveLength(1);
   });
 
-  it('asks nothing of a member on a directory that is not its own, and counts it for nobody', () => {
+  it('neither checks nor counts a member on a wrong directory', () => {
     const told = elected();
     told.foreign.add('b');
     told.start('b');

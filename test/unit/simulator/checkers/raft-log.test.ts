@@ -23,8 +23,8 @@ function heartbeat(from: string, term: number): Message {
   return { ...head(from, 'b', term), kind: 'heartbeat', commit: 0, round: 0 };
 }
 
-describe('the checker of logs', () => {
-  it('passes two leaders one after the other, with an entry that never was committed', () => {
+describe('the log checker', () => {
+  it('accepts two successive leaders and an entry that was never committed', () => {
     const story = new Story();
     story.lead('a', 1);
     story.sent(append(1, [entry(1, 1), entry(2, 1)]));
@@ -38,7 +38,7 @@ describe('the checker of logs', () => {
     expect(story.breaches).toEqual([]);
   });
 
-  it('sees two leaders of a term, by role, by what is followed, or on the wire', () => {
+  it('detects two leaders in one term, from roles, followers or messages', () => {
     const role = new Story();
     role.lead('a', 3);
     role.lead('b', 3);
@@ -67,7 +67,7 @@ describe('the checker of logs', () => {
     expectBreach(followed, 'raft-logs', 'a is followed by c in term 3');
   });
 
-  it('sees a leader that changes its log, or sends what does not follow', () => {
+  it('detects a leader that rewrites its log or sends entries out of sequence', () => {
     const story = new Story();
     story.sent(append(2, [entry(1, 1), entry(2, 2)]));
     story.sent(append(2, [entry(2, 1)]));
@@ -80,7 +80,7 @@ describe('the checker of logs', () => {
     expectBreach(future, 'raft-logs', 'sends entry 1 of term 2 behind 0');
   });
 
-  it('sees equal index and term with another prefix, wherever they are', () => {
+  it('detects entries with equal index and term but different prefixes', () => {
     const twice = new Story();
     twice.sent(append(1, [entry(1, 1)]));
     twice.sent({ ...append(2, [entry(1, 1, 'ff')]), from: 'c' });
@@ -108,7 +108,7 @@ describe('the checker of logs', () => {
     expectBreach(snapshot, 'raft-logs', 'a sends a snapshot has entry 1 of term 1 with hash ff');
   });
 
-  it('sees a leader without what was committed before it', () => {
+  it('detects a leader that lacks a committed entry', () => {
     const story = new Story();
     story.sent(append(1, [entry(1, 1)]));
     story.committed('a', entry(1, 1));
@@ -117,7 +117,7 @@ describe('the checker of logs', () => {
     expectBreach(story, 'raft-logs', 'has entry 1 of term 2', 'committed before its election was entry 1 of term 1');
   });
 
-  it('expects of a leader that comes late only what was committed before later ones', () => {
+  it('requires a late leader to hold only entries committed before later terms', () => {
     const story = new Story();
     story.lead('c', 3);
     story.sent({ ...append(3, [entry(1, 3)]), from: 'c' });
@@ -127,7 +127,7 @@ describe('the checker of logs', () => {
     expect(story.breaches).toEqual([]);
   });
 
-  it('sees two entries committed at one index, over members and lives, also by their bytes alone', () => {
+  it('detects conflicting commits at one index across members and restarts, even if only the bytes differ', () => {
     const other = new Story();
     other.committed('a', entry(1, 1));
     other.committed('b', entry(1, 2));
@@ -143,7 +143,7 @@ describe('the checker of logs', () => {
     expectBreach(bytes, 'raft-logs', '3 bytes, a committed');
   });
 
-  it('sees a commit that goes back, in a life or in what a leader tells', () => {
+  it('detects a commit index that decreases within a process or in the messages of a leader', () => {
     const story = new Story();
     story.committed('a', entry(1, 1), entry(2, 1), entry(1, 1));
     expectBreach(story, 'raft-logs', 'a (life 1) commits entry 1 behind 2');
@@ -153,7 +153,7 @@ describe('the checker of logs', () => {
     expectBreach(told, 'raft-logs', 'leader a of term 1 told b commit 2, and then 1');
   });
 
-  it('sees a leader that commits an entry of an earlier term by itself', () => {
+  it('detects a leader that directly commits an entry of an earlier term', () => {
     const story = new Story();
     story.lead('a', 2);
     story.sent(append(2, [entry(1, 1), entry(2, 2)]));

@@ -39,8 +39,8 @@ function restart(story: Story, fields: Partial<Recovered> = {}): void {
   story.tell({ kind: 'recovered', member: 'b', life, ...found, ...fields });
 }
 
-describe('the checker of promises', () => {
-  it('passes votes, acknowledgements and restarts that remember them', () => {
+describe('the Raft durability checker', () => {
+  it('accepts votes and acknowledgements that survive restarts', () => {
     const story = new Story();
     story.sent(ask('a', 1));
     story.sent(vote('a', 1));
@@ -55,7 +55,7 @@ describe('the checker of promises', () => {
     expect(story.breaches).toEqual([]);
   });
 
-  it('sees two votes in one term, one of them for itself, over lives, or forgotten', () => {
+  it('detects two votes in one term, also for itself or across restarts, and a forgotten vote', () => {
     const two = new Story();
     two.sent(vote('a', 1));
     two.sent(vote('c', 1));
@@ -74,7 +74,7 @@ describe('the checker of promises', () => {
     expectBreach(forgotten, 'raft-promises', 'b (life 2) finds its vote of term 1 for "", it gave it a');
   });
 
-  it('sees a term or a boot that goes back', () => {
+  it('detects a decreasing term or boot number', () => {
     const disk = new Story();
     disk.sent(accept(3, 0));
     restart(disk, { term: 2 });
@@ -94,7 +94,7 @@ describe('the checker of promises', () => {
     expectBreach(found, 'raft-promises', 'finds boot 3, it has spoken with boot 4');
   });
 
-  it('sees a log without what was accepted in this term, or with something else', () => {
+  it('detects a log that has lost or changed entries accepted in this term', () => {
     const short = new Story();
     short.sent(append('a', 1, [entry(1, 1), entry(2, 1)]));
     short.sent(accept(1, 2));
@@ -107,7 +107,7 @@ describe('the checker of promises', () => {
     expectBreach(other, 'raft-promises', 'finds entry 1 of term 1 with hash 1-1, it accepted up to 1 in term 2');
   });
 
-  it('lets a later term take the place of what is not committed, and of nothing else', () => {
+  it('lets a later term overwrite only uncommitted entries', () => {
     const story = (committed: readonly Entry[], entries: readonly Entry[]): Story => {
       const told = new Story();
       told.sent(append('a', 1, [entry(1, 1), entry(2, 1)]));
@@ -127,7 +127,7 @@ describe('the checker of promises', () => {
     expectBreach(story([entry(1, 1)], [entry(1, 2)]), 'raft-promises', 'finds entry 1 of term 2 with hash 1-2');
   });
 
-  it('sees a read that is confirmed below what was committed before it was asked', () => {
+  it('detects a read index below the commit index at the time of the request', () => {
     const story = new Story();
     story.committed('a', entry(1, 1));
     story.wait(1);

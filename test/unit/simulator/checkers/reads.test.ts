@@ -25,8 +25,8 @@ function told(): Story {
   return story;
 }
 
-describe('the checker of reads', () => {
-  it('passes linearizable, stale, filtered and paged answers', () => {
+describe('the read checker', () => {
+  it('accepts linearizable, stale, filtered and paged responses', () => {
     const story = told();
     const before = must(story.seen(), 'instance');
     answer(story, ask(story));
@@ -44,7 +44,7 @@ describe('the checker of reads', () => {
     expect(story.breaches.filter(({ checker }) => checker === 'reads')).toEqual([]);
   });
 
-  it('sees a linearizable answer that is older than what was known, by an answer or a watch', () => {
+  it('detects a linearizable response that is older than an earlier response or watch batch', () => {
     const story = told();
     answer(story, ask(story), { revision: 1, instances: [must(story.seen(), 'one')] });
     expectBreach(story, 'reads', 'answered revision 1, when it was asked 2 was known already');
@@ -62,7 +62,7 @@ describe('the checker of reads', () => {
     expectBreach(watched, 'reads', 'answered revision 0, when it was asked 1 was known already');
   });
 
-  it('does not ask that an answer knows what was told while it was on its way', () => {
+  it('allows a response to miss a concurrent write', () => {
     const story = told();
     const operation = ask(story);
     const instances = [key, other].map((name) => must(story.seen(name), 'instance'));
@@ -71,13 +71,13 @@ describe('the checker of reads', () => {
     expect(story.breaches.filter(({ checker }) => checker === 'reads')).toEqual([]);
   });
 
-  it('sees an answer below the revision asked for', () => {
+  it('detects a response below the minimum revision', () => {
     const story = told();
     answer(story, ask(story, { consistency: 'stale', minRevision: 3 }));
     expectBreach(story, 'reads', 'answered revision 2, asked for at least 3');
   });
 
-  it('sees an answer that is older than it says, by the slowest clock', () => {
+  it('detects a response that is older than its stated age, by the slowest clock', () => {
     const old = (ageMs: number): Story => {
       const story = new Story();
       story.register(1);
@@ -93,7 +93,7 @@ describe('the checker of reads', () => {
     expectBreach(old(-1), 'reads', 'an age of -1 ms');
   });
 
-  it('sees one life of a member go back for a client', () => {
+  it('detects non-monotonic reads by one client from one process', () => {
     const story = told();
     const stale = { consistency: 'stale' } as const;
     answer(story, ask(story, stale), { ageMs: 9e15, member: 'b' });
@@ -126,13 +126,13 @@ describe('the checker of reads', () => {
       'default/api/two was nothing',
     ],
   ];
-  it.each(contents)('sees an answer that %s', (_what, fields, text) => {
+  it.each(contents)('detects a response that %s', (_what, fields, text) => {
     const story = told();
     answer(story, ask(story), fields(story));
     expectBreach(story, 'reads', text);
   });
 
-  it('sees a filtered answer with an instance of another time, and an answer of the future', () => {
+  it('detects a filtered response with an outdated instance, and a response with a future revision', () => {
     const story = told();
     const before = must(story.seen(), 'one');
     story.register(3);
@@ -145,7 +145,7 @@ describe('the checker of reads', () => {
     expectBreach(future, 'reads', 'answered revision 7, the log ends at 2');
   });
 
-  it('looks at an answer once the log reaches it', () => {
+  it('checks a response once the log reaches its revision', () => {
     const story = told();
     story.invoke({ kind: 'deregister', key: other, incarnation: 0 });
     const operation = ask(story);

@@ -4,7 +4,7 @@ import { expectBreach, expectClean, key, registerAction, Story } from '../../../
 
 const ttlMs = 5_500;
 
-/** Asked now, and refused 100 ms later; `meanwhile` happens in between. */
+/** Sends a request that is rejected 100 ms later. `meanwhile` runs in between. */
 function refuse(story: Story, action: Action, reason: string, meanwhile: () => void = () => undefined): void {
   const operation = story.invoke(action, 'y');
   story.wait(50);
@@ -28,8 +28,8 @@ function expire(story: Story): void {
   story.apply({ kind: 'expire-lease', leaseId: 1, epoch: 1, term: 1 });
 }
 
-describe('the checker of refusals', () => {
-  it('passes what is refused for what was there at any time of the call', () => {
+describe('the rejection checker', () => {
+  it('accepts a rejection that was justified at any time during the call', () => {
     const story = new Story();
     story.register(1);
     refuse(story, ifAbsent, 'ALREADY_REGISTERED');
@@ -47,7 +47,7 @@ describe('the checker of refusals', () => {
     expectClean(story);
   });
 
-  it('sees a refusal for an instance that was gone before it was asked for', () => {
+  it('detects a rejection caused by an instance that was removed before the request', () => {
     const story = new Story();
     story.register(1);
     story.deregister();
@@ -55,7 +55,7 @@ describe('the checker of refusals', () => {
     expectBreach(story, 'refusals', 'that was not so between revision 2 and now, where the log has nothing');
   });
 
-  it('sees a refusal of the incarnation that is there, and one of a condition that was not asked for', () => {
+  it('detects a rejection of the current incarnation, or for a condition that was not requested', () => {
     const story = new Story();
     story.register(1);
     refuse(story, registerAction(8, { ifIncarnation: 1 }), 'SUPERSEDED');
@@ -70,13 +70,13 @@ describe('the checker of refusals', () => {
     expectBreach(there, 'refusals', 'that was not so');
   });
 
-  it('sees a batch that is refused though nothing was there', () => {
+  it('detects a rejected batch whose instances did not exist', () => {
     const story = new Story();
     refuse(story, { kind: 'batch', keys: [key], values: [5], absent: [key] }, 'ALREADY_REGISTERED');
     expectBreach(story, 'refusals', `none of ${key} was there meanwhile`);
   });
 
-  it('passes a lease that is said to be gone behind its end', () => {
+  it('accepts a lease that is reported as unknown after it ended', () => {
     const story = granted();
     const renewal = story.invoke({ kind: 'renew', leaseId: 1, ttlMs });
     expire(story);
@@ -88,13 +88,13 @@ describe('the checker of refusals', () => {
   it.each([
     ['a renewal', { kind: 'renew', leaseId: 1, ttlMs }],
     ['a revocation', { kind: 'revoke', leaseId: 1 }],
-  ] as const)('sees %s that says of a lease that it is gone before its end', (_what, action) => {
+  ] as const)('detects %s that reports a live lease as unknown', (_what, action) => {
     const story = granted();
     story.ok(story.invoke(action), { existed: false });
     expectBreach(story, 'refusals', 'lease 1 is said to be gone, it has not ended');
   });
 
-  it('sees a registration that is refused for a lease that lives', () => {
+  it('detects a registration that is rejected although its lease is live', () => {
     const story = granted();
     refuse(story, registerAction(2, { lifetime: 'lease', leaseId: 1 }), 'UNKNOWN_LEASE');
     expectBreach(story, 'refusals', 'lease 1 is said to be gone, it has not ended');

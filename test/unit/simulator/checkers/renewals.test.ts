@@ -27,21 +27,21 @@ function renew(story: Story, member: string, tookMs = 10): void {
   story.ok(operation, { existed: true, member });
 }
 
-describe('the checker of renewals', () => {
-  it('sees a leader that confirms one although a majority has gone on to another term', () => {
+describe('the renewal checker', () => {
+  it('detects a renewal confirmed by a deposed leader', () => {
     const story = deposed();
     story.wait(1);
     renew(story, 'a');
     expectBreach(story, 'renewals', 'a, leader of term 1, acknowledges a renewal of lease 1 sent at 1101', 'at 1100');
   });
 
-  it('passes one that was sent before, since its round may have been', () => {
+  it('accepts a renewal sent before the new term, since its quorum round may have finished', () => {
     const story = deposed();
     renew(story, 'a', 50);
     expectClean(story);
   });
 
-  it('passes what a follower or the new leader answers, which the new leader has confirmed', () => {
+  it('accepts a renewal that the new leader confirmed, directly or through a follower', () => {
     const story = deposed();
     story.wait(1);
     renew(story, 'b');

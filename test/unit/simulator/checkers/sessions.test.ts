@@ -30,7 +30,7 @@ function write(story: Story, sessionId: number, sequence: number, ...operations:
   story.apply({ kind: 'write-session', sessionId, attachment: 1, sequence, operations });
 }
 
-/** What a state machine would refuse, put into the log as if it had been a start. */
+/** Logs an operation that the state machine would reject, with the effect of a start. */
 function forged(
   story: Story,
   sessionId: number,
@@ -49,8 +49,8 @@ function sends(story: Story, value: number, client = 'x', leaseId = 1): void {
   story.invoke(registerAction(value, { lifetime: 'session', leaseId }), client);
 }
 
-describe('the checker of sessions', () => {
-  it('passes starts, takeovers, and what a process has back in a new session', () => {
+describe('the session checker', () => {
+  it('accepts starts, takeovers, and restores in a new session', () => {
     const story = new Story();
     const first = open(story);
     sends(story, 1);
@@ -70,7 +70,7 @@ describe('the checker of sessions', () => {
     expect(story.seen()?.value).toBe(3);
   });
 
-  it('sees a session that takes back what it lost', () => {
+  it('detects a session that restores an instance that it lost', () => {
     const story = new Story();
     const mine = open(story);
     sends(story, 1);
@@ -81,7 +81,7 @@ describe('the checker of sessions', () => {
     expectBreach(story, 'sessions', 'session 1 takes default/api/one back by itself, it lost it at 2');
   });
 
-  it('sees a session that has back what somebody deregistered', () => {
+  it('detects a session that restores a deregistered instance', () => {
     const story = new Story();
     const mine = open(story);
     sends(story, 1);
@@ -91,7 +91,7 @@ describe('the checker of sessions', () => {
     expectBreach(story, 'sessions', 'takes default/api/one back by itself, it lost it at 2');
   });
 
-  it("sees a restore over what is another process's, or not the incarnation meant", () => {
+  it('detects a restore that replaces the instance of another process, or the wrong incarnation', () => {
     const another = new Story();
     const mine = open(another);
     another.register(2, {}, [], 'y');
@@ -106,7 +106,7 @@ describe('the checker of sessions', () => {
     expectBreach(older, 'sessions', 'as incarnation 9 over value 2 incarnation 1');
   });
 
-  it('sees an update or removal through a session of what is not its own', () => {
+  it('detects a session that updates or removes an instance that it does not hold', () => {
     const update = (incarnation: number): SessionOperation => {
       return { kind: 'update', name: nameOf(key), spec: specOf(key, 3), incarnation };
     };
@@ -142,7 +142,7 @@ describe('the checker of sessions', () => {
     expectBreach(late, 'sessions', 'means incarnation 1 of default/api/one, changed is value 2 incarnation 2');
   });
 
-  it('sees a start that leaves an instance on another lease, and a change that its write does not name', () => {
+  it('detects a start that leaves an instance on another lease, and a change that its write does not name', () => {
     const story = new Story();
     const [mine, theirs] = [open(story), open(story, 'y')];
     sends(story, 1);

@@ -30,7 +30,7 @@ function bodyOf({ compare, otherwise, then }: SettingsChange): CommandBody {
   return { kind: 'change-table', table: 'config', command };
 }
 
-/** What the checker says of this run behind four changes of `k`, of which each was answered. */
+/** The checker's verdict on `run`, after four acknowledged changes of `k`. */
 function verdict(run: (story: TableStory, make: (change: Change, versions: number[]) => void) => void): string {
   const story = new TableStory((view, ledger) => new SettingCalls(view, ledger, new Horizon(view), stateMachineBounds));
   const make = (change: Change, versions: number[]): void => {
@@ -45,14 +45,14 @@ function verdict(run: (story: TableStory, make: (change: Change, versions: numbe
   return story.end();
 }
 
-/** Another answer to a change of one setting. */
+/** Falsifies the result of a change to one setting. */
 const otherVersion = (result: CommandResult): CommandResult =>
   result.kind === 'table-changed' ? { ...result, result: new Uint8Array([1, 1, 9, 1]) } : result;
 const get = (name: string): Action => ({ kind: 'get-setting', name });
 const late = changeOf('5', put('k', 50));
 
 it.each<[string, RegExp | '', Parameters<typeof verdict>[0]]>([
-  ['what can be', '', (story) => story.call(get('k'), { version: 3, value: 10 })],
+  ['a valid history', '', (story) => story.call(get('k'), { version: 3, value: 10 })],
   ['a deletion that is read', '', (story) => story.call(get('j'), { version: 0, value: 0 })],
   ['a deleted setting that comes back', '', (_, make) => make(changeOf('5', restore('j', 0)), [3])],
   ['a lost write', /has 3=10/, (story) => story.call(get('k'), { version: 2, value: 20 })],

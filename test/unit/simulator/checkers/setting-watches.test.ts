@@ -5,7 +5,7 @@ import { SettingWatches } from '../../../kit/simulator/checkers/setting-watches.
 
 type Change = SettingsStep['changed'][number];
 
-/** What the checker says of a run in which this happens, and at whose end `k` has this version; 0: none. */
+/** The checker's verdict on these events, if the final version of `k` is `atEnd` (0: none). */
 function verdict(atEnd: number, ...events: readonly SimEvent[]): string {
   const breaches: string[] = [];
   const view = { nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach: (_: string, text: string) => breaches.push(text) };
@@ -43,7 +43,7 @@ const deletion = call('delete', { existed: true });
 const one = told(1, { version: 1, value: 10 });
 
 it.each<[string, RegExp | '', number, readonly SimEvent[]]>([
-  ['what can be', '', 2, [...put(1), one, ...put(2), told(2, { version: 2, value: 20 })]],
+  ['a valid history', '', 2, [...put(1), one, ...put(2), told(2, { version: 2, value: 20 })]],
   [
     'two values of a version',
     /version 1 of k is 11, others were shown 10/,

@@ -14,8 +14,8 @@ import {
   expectBreach,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
-describe('the checker of states', () => {
-  it('passes a log that all members apply, load and go on with', () => {
+describe('the state machine safety checker', () => {
+  it('accepts members that apply one log, reload their state and continue', () => {
     const story = new Story();
     story.register(1);
     const { revision, hash } = story.apply(registerBody(registerAction(2)), updateBody(3, 2));
@@ -38,7 +38,7 @@ describe('the checker of states', () => {
       { results: [{ kind: 'updated', revision: 1, changed: true }] as const },
       ['updated at 1', 'registered'],
     ],
-  ])('sees that a member applied another %s', (_what, change, texts) => {
+  ])('detects that a member applied another %s', (_what, change, texts) => {
     const story = new Story();
     story.invoke(registerAction(1));
     const applied = story.entry(registerBody(registerAction(1)));
@@ -47,7 +47,7 @@ describe('the checker of states', () => {
     expectBreach(story, 'state-safety', 'b (life 1) applied', ...texts);
   });
 
-  it('sees an entry that is left out, repeated or from nowhere', () => {
+  it('detects a skipped, repeated or unknown entry', () => {
     const entries = (): { story: Story; first: ReturnType<Story['entry']>; second: ReturnType<Story['entry']> } => {
       const story = new Story();
       for (const value of [1, 2]) story.invoke(registerAction(value));
@@ -63,7 +63,7 @@ describe('the checker of states', () => {
     expectBreach(repeated.story, 'state-safety', 'a (life 1) applied 1 behind 1');
   });
 
-  it('sees a revision that falls, is used twice, skipped, or not what the events say', () => {
+  it('detects a revision that decreases, repeats, is skipped, or contradicts the events', () => {
     const fallen = new Story();
     fallen.register(1);
     const empty = fallen.entry();
@@ -88,7 +88,7 @@ describe('the checker of states', () => {
     expectBreach(reused, 'state-safety', 'an event of revision 1 stands behind revision 1');
   });
 
-  it('sees events that a replay does not confirm', () => {
+  it('detects events that a replay does not confirm', () => {
     const story = new Story();
     story.register(1);
     story.invoke(registerAction(2));
@@ -108,7 +108,7 @@ describe('the checker of states', () => {
     expectBreach(changed, 'state-safety', 'revision 2 puts default/api/one as of 3');
   });
 
-  it('sees results that do not fit the commands, and bytes that are none', () => {
+  it('detects results that do not match the commands, and malformed bytes', () => {
     const story = new Story();
     story.applyOn({ ...story.entry({ kind: 'grant-lease', ttlMs: 1_000 }), results: [] }, 'a');
     expectBreach(story, 'state-safety', '1 commands and 0 results');
@@ -117,7 +117,7 @@ describe('the checker of states', () => {
     expectBreach(broken, 'state-safety', 'holds no commands');
   });
 
-  it('sees a load of another hash, revision, or of what nobody applied, and one that goes back', () => {
+  it('detects a loaded state with a wrong hash or revision, an unapplied index, or an older index', () => {
     const load = (index: number, revision: number, hash: string): Story => {
       const story = new Story();
       story.register(1);
@@ -138,7 +138,7 @@ describe('the checker of states', () => {
   });
 });
 
-describe('the second reading of commands', () => {
+describe('the independent command decoder', () => {
   it('reads every kind as the state machine does', () => {
     const name = nameOf(key);
     const spec = specOf(key, 1);

@@ -14,9 +14,9 @@ function accept(fromBoot: number): Message {
   return { ...head, kind: 'append-reply', matchIndex: 0, ...rest };
 }
 
-describe('members on a directory that is not their own', () => {
+describe('members on a wrong directory', () => {
   const kinds = ['old-directory', 'swapped-directory', 'emptied-directory', 'emptied-among-lagging'];
-  it.each(kinds)('break no promise during %s', (name) => {
+  it.each(kinds)('cause no violation during %s', (name) => {
     const story = new Story();
     story.sent(accept(7));
     story.tell({ kind: 'fault', number: 3, name, text: 'b runs on another directory' });
@@ -33,7 +33,7 @@ describe('members on a directory that is not their own', () => {
     expectBreach(story, 'raft-promises', 'b speaks with boot 5');
   });
 
-  it('are those that the fault names, and no others', () => {
+  it('are exempt only if the fault names them', () => {
     const story = new Story();
     story.tell({ kind: 'fault', number: 3, name: 'old-directory', text: 'c runs on another directory' });
     story.sent(accept(7));

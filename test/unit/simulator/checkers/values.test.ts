@@ -18,8 +18,8 @@ function removal(name = key, incarnation = 0): CommandBody {
   return { kind: 'deregister', name: nameOf(name), incarnation };
 }
 
-describe('the checker of values', () => {
-  it('passes what was asked for, whether it was answered or not', () => {
+describe('the value checker', () => {
+  it('accepts requested writes, with or without a response', () => {
     const story = new Story();
     const unknown = story.invoke(registerAction(1));
     story.return(unknown, { kind: 'unknown', reason: 'OUTCOME_UNKNOWN' });
@@ -33,7 +33,7 @@ describe('the checker of values', () => {
     expectClean(story);
   });
 
-  it('sees what nobody has sent, and what was sent for another instance', () => {
+  it('detects a value that nobody sent, or that was sent for another instance', () => {
     const nobody = new Story();
     nobody.apply(registerBody(registerAction(1)));
     expectBreach(nobody, 'values', 'puts default/api/one value 1', 'nobody has sent it');
@@ -43,7 +43,7 @@ describe('the checker of values', () => {
     expectBreach(another, 'values', 'it was sent by operation 1', 'register default/api/two');
   });
 
-  it('sees what had no effect by its answer, before or after it', () => {
+  it('detects an applied write that is reported as failed, earlier or later', () => {
     for (const kind of ['failed', 'refused'] as const) {
       const before = new Story();
       before.return(before.invoke(registerAction(1)), { kind, reason: 'NOT_PROPOSED' });
@@ -57,7 +57,7 @@ describe('the checker of values', () => {
     }
   });
 
-  it('sees what is there twice', () => {
+  it('detects a write that is applied twice', () => {
     const story = new Story();
     story.invoke(registerAction(1));
     story.apply(registerBody(registerAction(1)));
@@ -73,7 +73,7 @@ describe('the checker of values', () => {
     expectBreach(updated, 'values', 'it was put at 2 already');
   });
 
-  it('sees an update of an older incarnation, and registrations whose conditions did not hold', () => {
+  it('detects an update of an older incarnation, and registrations whose conditions did not hold', () => {
     const late = new Story();
     late.register(1);
     late.register(2);
@@ -93,7 +93,7 @@ describe('the checker of values', () => {
     expectBreach(incarnation, 'values', 'over value 2', 'meant was 1');
   });
 
-  it('sees a removal that nobody asked for, or only of another incarnation, or in vain', () => {
+  it('detects a removal whose request is missing, failed, or was for another incarnation', () => {
     const nobody = new Story();
     nobody.register(1);
     nobody.apply(removal());
@@ -111,7 +111,7 @@ describe('the checker of values', () => {
     expectBreach(vain, 'values', 'nobody has asked for it');
   });
 
-  it('sees a session that is closed by nobody', () => {
+  it('detects a session that is closed without a request', () => {
     const told = (isAsked: boolean): Story => {
       const story = new Story();
       story.apply({ kind: 'open-session', ttlMs: 5_000 });
@@ -127,7 +127,7 @@ describe('the checker of values', () => {
     expectBreach(told(false), 'values', 'as deregistered: nobody has closed its session');
   });
 
-  it('sees a lease revoked by nobody, and a persistent instance that goes with a lease', () => {
+  it('detects an unrequested revocation, and a persistent instance removed with a lease', () => {
     const revoked = new Story();
     revoked.register(1, { lifetime: 'new', ttlMs: 5_000 });
     revoked.apply({ kind: 'revoke-lease', leaseId: 1 });
@@ -140,7 +140,7 @@ describe('the checker of values', () => {
     expectBreach(persistent, 'values', 'as lease-expired: it is persistent');
   });
 
-  it('sees a batch over what is there, where it was meant over nothing', () => {
+  it('detects an if-absent batch that overwrites an instance', () => {
     const item = { name: nameOf(key), spec: specOf(key, 2), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
     const body = { kind: 'batch-register', lifetime: { kind: 'persistent' }, items: [item] } as const;
     const bad = new Story();

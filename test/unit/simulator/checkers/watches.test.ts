@@ -31,8 +31,8 @@ function middle(story: Story): WatchStep['events'][number] {
   return story.put(key, { value: 2, incarnation: 2, modifyRevision: 2 });
 }
 
-describe('the checker of watches', () => {
-  it('passes a snapshot, plain and coalesced batches, progress, a resume and a second watch', () => {
+describe('the watch checker', () => {
+  it('accepts a snapshot, plain and coalesced batches, progress, a resume and a second watch', () => {
     const story = started();
     story.register(2);
     story.step({ from: 1, events: [story.put()] });
@@ -56,7 +56,7 @@ describe('the checker of watches', () => {
     expectClean(story);
   });
 
-  it('passes what a filter and a prefix leave', () => {
+  it('accepts watches with a filter and a prefix', () => {
     const tagged = { service: '', prefix: 'a', tag: 't1' };
     const story = started(tagged);
     story.register(2, { key: 'default/web/one' }, ['t1']);
@@ -82,11 +82,11 @@ describe('the checker of watches', () => {
     ['is without the tag', { tag: 't9' }, 'says that default/api/one is value 1'],
     ['was never opened', { watch: 7 }, 'was never opened'],
   ];
-  it.each(firsts)('sees a first batch that %s', (_what, fields, text) => {
+  it.each(firsts)('detects a first batch that %s', (_what, fields, text) => {
     expectBreach(started(fields), 'watches', text);
   });
 
-  it('sees a snapshot of other content, with one twice, or at another revision', () => {
+  it('detects a snapshot with wrong content, a duplicate, or the wrong revision', () => {
     const check = (change: (story: Story) => WatchStep['events'], text: string): void => {
       const story = new Story();
       story.register(1);
@@ -142,7 +142,7 @@ describe('the checker of watches', () => {
       'says that default/api/one is value 2 incarnation 2',
     ],
   ];
-  it.each(batches)('sees a batch that %s', (_what, fields, text) => {
+  it.each(batches)('detects a batch that %s', (_what, fields, text) => {
     const story = started();
     story.register(2);
     story.register(3);
@@ -150,13 +150,13 @@ describe('the checker of watches', () => {
     expectBreach(story, 'watches', text);
   });
 
-  it('sees a progress mark with events', () => {
+  it('detects a progress notification with events', () => {
     const story = started();
     story.step({ from: 1, to: 1, kind: 'progress', events: [story.put()] });
     expectBreach(story, 'watches', 'is a mark of progress with 1 events');
   });
 
-  it('sees that what leaves the filter is not told, or told as a removal', () => {
+  it('detects an instance that leaves the filter unreported, or is reported as removed', () => {
     for (const events of [[], [{ kind: 'delete', revision: 2, key }]] as const) {
       const story = started({ tag: 't1' });
       story.register(2);
@@ -169,7 +169,7 @@ describe('the checker of watches', () => {
     expectBreach(untagged, 'watches', 'which is without the tag t1');
   });
 
-  it('sees a resume elsewhere, and what is told behind the end', () => {
+  it('detects a resume at the wrong revision, and a batch after the end', () => {
     const resumed = started();
     resumed.register(2);
     opened(resumed, 2);
@@ -186,7 +186,7 @@ describe('the checker of watches', () => {
     expectBreach(ended, 'watches', 'was told more after its end');
   });
 
-  it('takes a reset that begins anew, or where one revision is too large; never below the resume point', () => {
+  it('accepts a reset after a fresh start or an oversized revision, but never below the resume point', () => {
     const anew = started();
     anew.register(2);
     opened(anew, 0);
@@ -200,7 +200,7 @@ describe('the checker of watches', () => {
     expectBreach(below, 'watches', 'falls behind 2');
   });
 
-  it('takes a reset from before the first change of an instance, but only of a member that has loaded it', () => {
+  it('accepts a reset from before the first instance change only if the member has loaded its state', () => {
     const reset = (from: number, isLoaded: boolean): Story => {
       const story = new Story();
       for (const service of ['one', 'two']) story.apply(drainOf(service));
@@ -215,7 +215,7 @@ describe('the checker of watches', () => {
     expectBreach(reset(2, true), 'watches', 'is a reset from 2');
   });
 
-  it('sees a linearizable snapshot that is older than what was known, but not one that states its age', () => {
+  it('detects a stale linearizable snapshot, but accepts one that states its age', () => {
     const told = (ageMs: number): Story => {
       const story = new Story();
       story.register(1);
@@ -229,7 +229,7 @@ describe('the checker of watches', () => {
     expectClean(told(1));
   });
 
-  it('sees a first snapshot that is older than it says', () => {
+  it('detects a first snapshot that is older than it says', () => {
     const told = (ageMs: number): Story => {
       const story = new Story();
       story.register(1);
@@ -245,7 +245,7 @@ describe('the checker of watches', () => {
     expectClean(told(90));
   });
 
-  it('sees at the end who was never told, but not who has left', () => {
+  it('detects a watch that has not caught up at the end, unless it was closed', () => {
     const story = started();
     story.register(2);
     story.end();
@@ -268,7 +268,7 @@ describe('the checker of watches', () => {
     expect(silent.breaches).toHaveLength(1);
   });
 
-  it('sees at the end who went on somewhere and was not told what came behind', () => {
+  it('detects a resumed watch that never received later changes', () => {
     const resumed = (since: number): Story => {
       const story = new Story();
       story.register(1);

@@ -8,7 +8,7 @@ import { Workload, type WorkloadOptions } from '../../../kit/simulator/clients/w
 
 const mix = { ttlScale: 1, clients: 1, writes: 1, reads: 1, leases: 1, sessions: 1, watches: 1 };
 
-/** Clients of one member, to which this leads. */
+/** A workload whose clients connect to one member. */
 function workloadOf(
   world: WorldClock,
   open: (address: string) => RawChannel,
@@ -28,7 +28,7 @@ function workloadOf(
   });
 }
 
-/** When which action was drawn, ms. All are left out: no client asks for anything. */
+/** The time at which each action was drawn. All are omitted, so no request is sent. */
 function drawn(slices: number): Map<number, number> {
   const world = new WorldClock();
   const found = new Map<number, number>();
@@ -48,7 +48,7 @@ function drawn(slices: number): Map<number, number> {
   return found;
 }
 
-it('leaves steady clients alone, whatever comes to the others', async () => {
+it('injects no faults into steady clients', async () => {
   const world = new WorldClock();
   const running = { cancel: () => undefined };
   const nothing = () => undefined;
@@ -77,9 +77,9 @@ it('leaves steady clients alone, whatever comes to the others', async () => {
   expect(disturbed).toEqual(new Set([2, 3]));
 });
 
-it('draws every action once, when its part of the time begins', () => {
+it('draws every action once, at the start of its time slice', () => {
   const all = Array.from({ length: 100 }, (_, ordinal) => ordinal);
   expect([...drawn(1)]).toEqual(all.map((ordinal) => [ordinal, 0]));
-  // Of parts that do not divide them the first one has the odd action.
+  // The first slice gets the remainder.
   expect([...drawn(3)]).toEqual(all.map((ordinal) => [ordinal, ordinal < 34 ? 0 : ordinal < 67 ? 1_000 : 2_000]));
 });

@@ -7,14 +7,14 @@ import { crashPoints, pointAfter, pointBefore } from '../../../kit/simulator/clu
 
 const paths = [segmentPath(1), 'hard-state', 'identity', 'log/mark', 'state', 'state/0001', 'state/0001/CURRENT'];
 
-/** Points that parts of a member tell of by themselves, as their source names them. */
+/** The crash points that a source file names. */
 function namedIn(file: string): string[] {
   const text = readFileSync(join(import.meta.dirname, '../../../kit/simulator/cluster', file), 'utf8');
   return [...text.matchAll(/(?:hit\(|: )'(\w+)'/g)].map(([, name = '']) => name);
 }
 
-describe('the moments at which a process may die', () => {
-  it('are all told by something: a fault that waits for another one never happens', () => {
+describe('crash points', () => {
+  it('all have a trigger, so that no fault waits forever', () => {
     const told = new Set(namedIn('observed-parts.ts'));
     for (const step of diskSteps) {
       for (const path of paths) {

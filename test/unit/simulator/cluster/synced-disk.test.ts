@@ -18,15 +18,15 @@ async function opened(disk: MemoryDisk): Promise<SegmentedLog> {
   return (open = (await openLog(disk)).log);
 }
 
-/** Where the log ends for whoever finds the disk behind a loss of power. */
+/** The last log index that is recovered after a power loss. */
 async function foundAfterCrash(disk: MemoryDisk): Promise<number> {
   const { log, recovered } = await openLog(disk.fork().crash(keepNothing));
   await log.close();
   return recovered.base.index + recovered.entries.length;
 }
 
-describe('what is synced on the disk of a member', () => {
-  it('is what a start finds behind a loss of power, over many frames, segments and superseded entries', async () => {
+describe('SyncedDisk', () => {
+  it('matches recovery after a power loss, across many frames, segments and superseded entries', async () => {
     const disk = await newLogDisk();
     const log = await opened(disk);
     const early = new SyncedDisk(disk);
@@ -34,7 +34,7 @@ describe('what is synced on the disk of a member', () => {
     let all = entriesAfter(emptyBase, 3, 1, 100);
     await log.append(all, 0);
     for (let term = 2; term < 20; term++) {
-      // Each time the last one is superseded, and more bytes come than a segment has room for over a few rounds.
+      // Each round supersedes the last entry, and a few rounds fill a segment.
       const kept = all.slice(0, -1);
       const added = entriesAfter(baseOf(must(kept.at(-1), 'entry')), 4, term, 7_000);
       await log.append(added, kept.length);
@@ -46,7 +46,7 @@ describe('what is synced on the disk of a member', () => {
     expect([late.hasEntry(all.length), late.hasEntry(all.length + 1)]).toEqual([true, false]);
   });
 
-  it('ends before what is written and not synced', async () => {
+  it('excludes unsynced writes', async () => {
     const disk = await newLogDisk();
     const log = await opened(disk);
     const entries = entriesAfter(emptyBase, 4, 1, 100);
@@ -68,7 +68,7 @@ describe('what is synced on the disk of a member', () => {
     expect(synced.settledEnd()).toBe(4);
   });
 
-  it('follows a log that is restarted behind a snapshot, and one whose prefix is dropped', async () => {
+  it('follows a log restart after a snapshot, and a dropped prefix', async () => {
     const disk = await newLogDisk();
     const log = await opened(disk);
     const synced = new SyncedDisk(disk);
@@ -84,7 +84,7 @@ describe('what is synced on the disk of a member', () => {
     expect([synced.hasEntry(101), synced.hasEntry(102)]).toEqual([true, false]);
   });
 
-  it('has the hard state that a start would find', async () => {
+  it('returns the hard state that a restart would recover', async () => {
     const disk = new MemoryDisk();
     expect(new SyncedDisk(disk).hardState()).toBeUndefined();
     const file = await openHardState(disk, { isNewDirectory: true });

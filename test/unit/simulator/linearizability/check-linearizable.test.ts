@@ -33,21 +33,21 @@ const verdictOf = (...history: RegisterOperation[]): boolean | 'unknown' =>
   checkLinearizable(history, registerModel).ok;
 
 describe('checkLinearizable', () => {
-  it('takes an empty history', () => {
+  it('accepts an empty history', () => {
     expect(checkLinearizable([], registerModel)).toEqual({ ok: true, effort: { steps: 0, configurations: 0 } });
   });
 
-  it('lets overlapping reads see a write early, but not take it back', () => {
+  it('lets a read see a concurrent write, which later reads must then see too', () => {
     expect(verdictOf(write(0, 100, 7), read(10, 20, 7), read(15, 30, null))).toBe(true);
     expect(verdictOf(write(0, 100, 7), read(10, 20, 7), read(25, 30, null))).toBe(false);
   });
 
-  it('refuses a read of what was overwritten before, and of what nobody wrote', () => {
+  it('rejects a read of an overwritten or unwritten value', () => {
     expect(verdictOf(write(0, 1, 7), write(2, 3, 8), read(4, 5, 7))).toBe(false);
     expect(verdictOf(write(0, 1, 7), read(4, 5, 9))).toBe(false);
   });
 
-  it('takes operations that touch at one instant as overlapping, and not those that are an instant apart', () => {
+  it('treats touching operations as concurrent, but not those with a gap', () => {
     expect(verdictOf(write(0, 5, 7), read(5, 6, null))).toBe(true);
     expect(verdictOf(write(0, 5, 7), read(6, 6, null))).toBe(false);
     expect(verdictOf(write(5, 5, 7), read(5, 5, null), write(5, 5, 8), read(5, 5, 8), read(5, 5, 7))).toBe(true);
@@ -61,20 +61,20 @@ describe('checkLinearizable', () => {
     expect(verdictOf(write(0, Infinity, 1), cas(0, Infinity, 1, 2, true), read(5, 6, 2))).toBe(true);
   });
 
-  it('tries no open operation behind its latest time', () => {
+  it('does not order an open operation after its latest time', () => {
     const bounded = { ...write(0, Infinity, 7), latest: 50 };
     expect(verdictOf(bounded, read(10, 60, null), read(40, 70, 7))).toBe(true);
     expect(verdictOf(bounded, read(50, 60, null), read(61, 70, 7))).toBe(true);
     expect(verdictOf(bounded, read(51, 60, null), read(61, 70, 7))).toBe(false);
   });
 
-  it('keeps keys apart, and names the one that is wrong', () => {
+  it('checks keys independently, and names the failing one', () => {
     const wrong = { ...read(2, 3, 7), key: 'y' };
     const verdict = checkLinearizable([write(0, 1, 7), wrong, read(2, 3, 7)], registerModel);
     expect(verdict).toMatchObject({ ok: false, key: 'y', ordered: [], stuck: [wrong] });
   });
 
-  it('shows the longest order and what does not fit behind it', () => {
+  it('reports the longest order and the operations that cannot follow it', () => {
     const [first, second, third] = [write(0, 1, 7), read(2, 3, 7), { ...read(4, 6, 9), client: 'late' }];
     const verdict = checkLinearizable([third, first, second, read(8, 9, 7)], registerModel);
     expect(verdict).toMatchObject({ ok: false, ordered: [first, second], stuck: [third], state: 7 });
@@ -89,7 +89,7 @@ describe('checkLinearizable', () => {
     ]);
   });
 
-  it('refuses a history that cannot be one', () => {
+  it('rejects a malformed history', () => {
     const good = write(0, 1, 7);
     const bad: RegisterOperation[] = [
       { ...good, start: Number.NaN },
@@ -113,7 +113,7 @@ describe('the limits', () => {
   const unlimited = { stepsPerKeyMax: 1_000, configurationsPerKeyMax: 1_000 };
   const { effort } = checkLinearizable(history, registerModel, unlimited);
 
-  it('decides with just as many steps as are needed, and does not with one less', () => {
+  it('reaches a verdict with exactly enough steps, but not with one fewer', () => {
     const enough = { ...unlimited, stepsPerKeyMax: effort.steps };
     expect(checkLinearizable(history, registerModel, enough).ok).toBe(true);
     const short = checkLinearizable(history, registerModel, { ...enough, stepsPerKeyMax: effort.steps - 1 });
@@ -121,7 +121,7 @@ describe('the limits', () => {
     expect(short.ok === 'unknown' && short.why).toContain(`within ${effort.steps - 1} (stepsPerKeyMax)`);
   });
 
-  it('decides with just as many configurations as are needed, and does not with one less', () => {
+  it('reaches a verdict with exactly enough configurations, but not with one fewer', () => {
     const enough = { ...unlimited, configurationsPerKeyMax: effort.configurations };
     expect(checkLinearizable(history, registerModel, enough).ok).toBe(true);
     const short = { ...unlimited, configurationsPerKeyMax: effort.configurations - 1 };
@@ -131,14 +131,14 @@ describe('the limits', () => {
     });
   });
 
-  it('never calls a wrong history unknown for the sake of another key', () => {
+  it('reports a violation even if another key is undecided', () => {
     const wrong = { ...read(0, 1, 5), key: 'y' };
     const short = { ...unlimited, stepsPerKeyMax: effort.steps - 1 };
     expect(checkLinearizable([...history, wrong], registerModel, short)).toMatchObject({ ok: false, key: 'y' });
   });
 });
 
-describe('against every order tried', () => {
+describe('compared with brute force', () => {
   const times = fc.tuple(fc.nat(8), fc.nat(4), fc.nat(4));
   const runs = { numRuns: 3_000 };
 
@@ -170,7 +170,7 @@ describe('against every order tried', () => {
     ),
   );
 
-  it('says the same of a register', () => {
+  it('agrees on register histories', () => {
     const seen = { true: 0, false: 0 };
     const operation = fc
       .tuple(times, registerCall, fc.nat(8))
@@ -186,7 +186,7 @@ describe('against every order tried', () => {
     expect(Math.min(seen.true, seen.false)).toBeGreaterThan(runs.numRuns / 10);
   });
 
-  it('says the same of texts', () => {
+  it('agrees on text histories', () => {
     const seen = { true: 0, false: 0 };
     const text = fc.constantFrom('a', 'b');
     const call = fc.oneof(

@@ -13,7 +13,7 @@ function historyOf(seed: number) {
   return generateHistory(plan, new SeededRandom(seed));
 }
 
-describe('histories of a registry that keeps its promises', () => {
+describe('histories of a correct registry', () => {
   it('are linearizable, and their revisions in order', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const { operations, revisions } = historyOf(seed);
@@ -24,7 +24,7 @@ describe('histories of a registry that keeps its promises', () => {
     }
   });
 
-  it('are not any more with a read of what had been replaced long before', () => {
+  it('are not linearizable after a stale read is injected', () => {
     for (let seed = 1; seed <= 1; seed++) {
       const { operations } = historyOf(seed);
       const reads = operations.filter(({ key, output }) => key === 'key-1' && output?.kind === 'found');
@@ -33,7 +33,7 @@ describe('histories of a registry that keeps its promises', () => {
       const verdict = checkInstances(operations.map((operation) => (operation === late ? stale : operation)));
       expect(verdict).toMatchObject({ ok: false, key: 'key-1' });
       expect(verdict.ok === false && verdict.stuck.length).toBeGreaterThan(0);
-      // Told as they came, not as they were simplified.
+      // The verdict shows the original operations, not the simplified ones.
       const told: readonly unknown[] = verdict.ok === false ? [...verdict.ordered, ...verdict.stuck] : [];
       expect(
         told.every((operation) => operation === stale || operations.includes(operation as InstanceOperation)),
@@ -53,17 +53,17 @@ describe('histories of a registry that keeps its promises', () => {
   });
 });
 
-describe('a history as lines', () => {
+describe('a history as JSON lines', () => {
   const { operations } = historyOf(7);
 
-  it('is read as it was written', () => {
+  it('survives a round trip', () => {
     const bounded = operations.map((one) => (one.end === Infinity ? { ...one, latest: one.start + 1 } : one));
     const lines = writeHistory(bounded);
     expect(lines.split('\n')).toHaveLength(operations.length + 1);
     expect(readHistory(lines)).toEqual(bounded);
   });
 
-  it('is refused by the number of a line that is none', () => {
+  it('is rejected with the number of the malformed line', () => {
     const [line = ''] = writeHistory(operations).split('\n');
     for (const wrong of ['{', '{}', line.replace('"client"', '"who"'), line.replace('"kind"', '"sort"')]) {
       expect(() => readHistory(`${line}\n${wrong}\n`)).toThrow(HistoryError);
@@ -71,7 +71,7 @@ describe('a history as lines', () => {
     }
   });
 
-  it('has contents from 1', () => {
+  it('must number its contents from 1', () => {
     const read = must(
       operations.find(({ output }) => output?.kind === 'found'),
       'read',

@@ -70,7 +70,7 @@ const history = fc.record({
   swapped: fc.option(fc.tuple(fc.nat(5), fc.nat(5))),
 });
 
-/** What one instance could have answered, with two answers perhaps swapped. */
+/** A valid history of one instance, possibly with two responses swapped. */
 function operationsOf({ calls, swapped }: typeof history extends fc.Arbitrary<infer Is> ? Is : never) {
   let state = plainNothing;
   const operations = calls.map(
@@ -95,7 +95,7 @@ function operationsOf({ calls, swapped }: typeof history extends fc.Arbitrary<in
 
 const incarnationsMax = 7;
 
-/** All that may follow: what happens by itself first, and each incarnation that may have been given out. */
+/** All successor states, with any expiry first and any possible incarnation. */
 const successors: Successors<InstanceInput, InstanceOutput, PlainInstance> = (state, asked, output) => {
   const next = new Map<string, PlainInstance>();
   for (const now of byItself(state)) {
@@ -107,7 +107,7 @@ const successors: Successors<InstanceInput, InstanceOutput, PlainInstance> = (st
   return [...next.values()];
 };
 
-/** One that no answer tells, and all that one may tell. */
+/** All incarnations that a response may contain, and one that none does. */
 function incarnationsAbove(floor: number): readonly number[] {
   const told = Array.from({ length: incarnationsMax }, (_, index) => index + 1);
   return [floor + 0.5, ...told.filter((is) => is > floor)];
@@ -118,10 +118,10 @@ function isAnswer(answer: InstanceOutput, told: InstanceOutput): boolean {
   return answer.reason === told.reason && (told.incarnation ?? answer.incarnation) === answer.incarnation;
 }
 
-describe('the model of an instance, against each thing that may happen', () => {
-  it('says the same, also where reads tell of what was never answered', () => {
+describe('the instance model, compared with brute force', () => {
+  it('agrees, even if reads reveal operations without a response', () => {
     const seen = { true: 0, false: 0 };
-    // More of them by hand: each looks at every order of up to six operations.
+    // Run more cases manually. Each tries every order of up to six operations.
     const numRuns = cases(600);
     fc.assert(
       fc.property(history, (drawn) => {

@@ -40,7 +40,7 @@ describe('parseRegisterLog', () => {
     expect(checkLinearizable(history, registerModel).ok).toBe(true);
   });
 
-  it('refuses other lines, and events that do not fit', () => {
+  it('rejects malformed lines and mismatched events', () => {
     for (const lines of [
       ['something else'],
       [event(0, ':ok :write 3')],
@@ -75,7 +75,7 @@ describe('parseTextLog', () => {
     expect(checkLinearizable(wrong, textModel).ok).toBe(false);
   });
 
-  it('refuses other lines', () => {
+  it('rejects malformed lines', () => {
     expect(() => parseTextLog('{:process 0}')).toThrow(HistoryError);
   });
 });

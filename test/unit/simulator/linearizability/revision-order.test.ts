@@ -23,7 +23,7 @@ function ruleOf(history: readonly RevisionOperation[], staleNeverBack = false): 
 }
 
 describe('checkRevisionOrder', () => {
-  it('wants a higher revision of each change that began after an answer', () => {
+  it('requires a higher revision for a change that began after a response', () => {
     expect(ruleOf([answer('change', 0, 1, 5), answer('change', 2, 3, 6)])).toBe('none');
     expect(ruleOf([answer('change', 0, 1, 6), answer('change', 2, 3, 5)])).toBe('change-after');
     expect(ruleOf([answer('read', 0, 1, 5, 'a'), answer('change', 2, 3, 5, 'b')])).toBe('change-after');
@@ -31,25 +31,25 @@ describe('checkRevisionOrder', () => {
     expect(ruleOf([answer('change', 0, 2, 6), answer('change', 2, 3, 5)])).toBe('none');
   });
 
-  it('wants at least that revision of each read that began after an answer', () => {
+  it('requires at least the same revision for a read that began after a response', () => {
     expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('read', 2, 3, 5, 'b')])).toBe('none');
     expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('read', 2, 3, 4, 'b')])).toBe('read-after');
     expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('stale', 2, 3, 4, 'b')])).toBe('none');
   });
 
-  it('wants one change a revision', () => {
+  it('allows only one change per revision', () => {
     expect(ruleOf([answer('change', 0, 9, 5), answer('change', 0, 9, 5)])).toBe('unique');
     expect(ruleOf([answer('change', 0, 9, 5), answer('read', 0, 9, 5)])).toBe('none');
   });
 
-  it('shows no client an older revision than before, where that is promised', () => {
+  it('requires monotonic revisions per client where they are guaranteed', () => {
     const back = [answer('stale', 0, 1, 5), answer('stale', 2, 3, 4)];
     expect(ruleOf(back)).toBe('none');
     expect(ruleOf(back, true)).toBe('back');
     expect(ruleOf([answer('stale', 0, 1, 5), answer('stale', 2, 3, 4, 'other')], true)).toBe('none');
   });
 
-  it('takes a change whose answer was lost as one that never ended', () => {
+  it('treats a change with a lost response as never ending', () => {
     expect(ruleOf([answer('change', 0, Infinity, 9), answer('read', 5, 6, 3)])).toBe('none');
     expect(ruleOf([answer('read', 0, 1, 9), answer('change', 5, Infinity, 9)])).toBe('change-after');
   });
@@ -61,7 +61,7 @@ describe('checkRevisionOrder', () => {
     expect(!verdict.ok && verdict.text).toContain('[0 .. 1] a: change at revision 6: key');
   });
 
-  it('refuses what cannot be', () => {
+  it('rejects invalid operations', () => {
     const bad = [
       answer('read', Number.NaN, 1, 1),
       answer('read', 2, 1, 1),
@@ -72,7 +72,7 @@ describe('checkRevisionOrder', () => {
     for (const operation of bad) expect(() => checkRevisionOrder([operation])).toThrow(HistoryError);
   });
 
-  it('says the same as each pair looked at', () => {
+  it('agrees with a pairwise comparison', () => {
     const seen = { true: 0, false: 0 };
     const operation = fc
       .record({

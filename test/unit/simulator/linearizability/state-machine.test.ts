@@ -33,7 +33,7 @@ const step: fc.Arbitrary<Step> = fc.tuple(
   fc.nat(4),
 );
 
-/** Drives the real state machine, one command after the other, and tells what a client would see of one instance. */
+/** Drives the real state machine sequentially, and records a client's view of one instance. */
 class Driver {
   readonly operations: InstanceOperation[] = [];
   readonly #model = new ChangeModel(1_000);
@@ -114,7 +114,7 @@ class Driver {
     return result?.kind === 'session-written' ? result.outcomes[0] : undefined;
   }
 
-  /** The lease of what is there, if it has one; a client is not told. */
+  /** Ends the instance's lease, if it has one, without notifying a client. */
   #endLease(): void {
     const view = this.#model.setAt(this.#model.revision).get('default/web/one');
     const leaseId = view === undefined ? 0 : Number(rollcall.v1.InstanceView.decode(view).meta?.leaseId ?? 0);
@@ -140,7 +140,7 @@ class Driver {
   }
 }
 
-/** The same operation as the state machine and as the checker take it. */
+/** One operation in the formats of the state machine and of the checker. */
 function ofSession(
   restore: boolean,
   what: number,
@@ -205,7 +205,7 @@ function sessionOutput(input: InstanceInput, { status, incarnation, reason }: Se
 }
 
 describe('the model of an instance, against the state machine', () => {
-  it('allows whatever the state machine answers, and no read of another content', () => {
+  it('accepts all results of the state machine, and rejects a read of other content', () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), (steps) => {

@@ -3,7 +3,7 @@ import { repositoryRoot } from '../../../kit/simulator/mutation/repository-copy.
 import { mutated, mutationsOf } from '../../../kit/simulator/mutation/mutate-source.ts';
 import { drawnRaftMutations, mutationKey } from '../../../kit/simulator/mutation/raft-mutants.ts';
 
-/** Every text that one mutation makes of this one. */
+/** All texts that result from one mutation. */
 function variants(text: string): string[] {
   return mutationsOf('src/core/raft/x.ts', text).map((mutation) => mutated(text, mutation));
 }
@@ -55,7 +55,7 @@ describe('mutationsOf', () => {
     expect(variants(text)).toEqual([]);
   });
 
-  it('changes the condition of an assertion, which it never leaves out', () => {
+  it('mutates the condition of an assertion, but never deletes the assertion', () => {
     expect(variants('function a(): void {\n  assert(b < c, () => `${c - 1}`);\n}')).toEqual([
       'function a(): void {\n  assert(b <= c, () => `${c - 1}`);\n}',
       'function a(): void {\n  assert(b >= c, () => `${c - 1}`);\n}',
@@ -70,13 +70,13 @@ describe('mutationsOf', () => {
 describe('drawnRaftMutations', () => {
   const first = drawnRaftMutations(repositoryRoot, 1);
 
-  it('finds many, each once', () => {
+  it('finds many mutations, without duplicates', () => {
     expect(first.length).toBeGreaterThan(1_000);
     expect(new Set(first.map(mutationKey)).size).toBe(first.length);
     expect(new Set(first.map(({ kind }) => kind)).size).toBeGreaterThanOrEqual(8);
   });
 
-  it('draws the same for the same seed, and others for another', () => {
+  it('shuffles deterministically by seed', () => {
     expect(drawnRaftMutations(repositoryRoot, 1)).toEqual(first);
     const second = drawnRaftMutations(repositoryRoot, 2);
     expect(second.map(mutationKey).toSorted()).toEqual(first.map(mutationKey).toSorted());

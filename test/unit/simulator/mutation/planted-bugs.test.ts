@@ -3,8 +3,8 @@ import { brokenSources, canaryName, plantedBug, plantedBugs } from '../../../kit
 
 const bugs = plantedBugs();
 
-describe('the planted bugs', () => {
-  it('are as many as were promised, and the canary is among them', () => {
+describe('the mutants', () => {
+  it('number at least 44 and include the canary', () => {
     expect(bugs.length).toBeGreaterThanOrEqual(44);
     expect(bugs.map(({ name }) => name)).toContain(canaryName);
   });
@@ -29,8 +29,8 @@ describe('the planted bugs', () => {
 const head = 'Title: It breaks\nBreaks: R1, and\nwhat follows.\nSeen by: a read.\n\n';
 const diff = '--- a/src/a.ts\n+++ b/src/a.ts\n@@ -1,1 +1,1 @@\n-one\n+two\n';
 
-describe('plantedBug', () => {
-  it('reads the head, over several lines', () => {
+describe('parseMutant', () => {
+  it('parses a multi-line header', () => {
     const { title, breaks, seenBy } = plantedBug('bug', head + diff);
     expect({ title, breaks, seenBy }).toEqual({
       title: 'It breaks',
@@ -40,14 +40,14 @@ describe('plantedBug', () => {
   });
 
   it.each([
-    ['a head without all its parts', `Title: It breaks\n\n${diff}`, /^bug: its head has no line "Breaks/],
+    ['an incomplete header', `Title: It breaks\n\n${diff}`, /^bug: its head has no line "Breaks/],
     ['a change of a test', head + diff.replaceAll('src/a.ts', 'test/a.ts'), /^bug: test\/a\.ts is no source/],
     ['a change of too many lines', head + manyLines(15), /^bug: 15 changed lines, at most 14/],
-  ])('refuses %s', (_what, text, complaint) => {
+  ])('rejects %s', (_what, text, complaint) => {
     expect(() => plantedBug('bug', text)).toThrow(complaint);
   });
 
-  it('takes a change of as many lines as are allowed', () => {
+  it('accepts a change at the line limit', () => {
     expect(plantedBug('bug', head + manyLines(14)).diff.linesAdded).toBe(14);
   });
 });

@@ -30,11 +30,11 @@ describe('applyDiff', () => {
     ['a line that differs in a space', { 'src/x.ts': source.replace('c', 'c ') }, /no longer applies/],
     ['lines that stand in two places', { 'src/x.ts': source + source }, /fits at lines 2, 7; give it more context/],
     ['a file that is gone', {}, 'bug: there is no src/x.ts'],
-  ])('refuses %s', (_what, sources, complaint) => {
+  ])('rejects %s', (_what, sources, complaint) => {
     expect(() => applied(diffOf(replaceC), sources)).toThrow(complaint);
   });
 
-  it('refuses hunks that have changed places', () => {
+  it('rejects hunks that match out of order', () => {
     const moved = { 'src/x.ts': 'd\ne\na\nb\n' };
     expect(() => applied(diffOf('@@ -1,2 +1,2 @@\n a\n-b\n+B\n', '@@ -4,2 +4,2 @@\n d\n-e\n+E\n'), moved)).toThrow(
       /lies above the hunk before it/,
@@ -43,7 +43,7 @@ describe('applyDiff', () => {
 });
 
 describe('parseDiff', () => {
-  it('keeps the head and counts lines', () => {
+  it('keeps the header and counts lines', () => {
     const { head, linesAdded, linesRemoved, files } = parseDiff('bug', diffOf(replaceC));
     expect({ head, linesAdded, linesRemoved }).toEqual({ head: 'prose', linesAdded: 1, linesRemoved: 1 });
     expect(files.map(({ path }) => path)).toEqual(['src/x.ts']);
@@ -58,7 +58,7 @@ describe('parseDiff', () => {
     ['a line of no kind', diffOf('@@ -2,3 +2,3 @@\n b\nc\n d\n'), /^bug: /],
     ['more lines than said', diffOf('@@ -2,1 +2,1 @@\n b\n-c\n'), /^bug: /],
     ['another balance than said', diffOf('@@ -2,1 +2,2 @@\n b\n-c\n+C\n'), /^bug: /],
-  ])('refuses %s', (_what, text, complaint) => {
+  ])('rejects %s', (_what, text, complaint) => {
     expect(() => parseDiff('bug', text)).toThrow(complaint);
   });
 });

@@ -8,7 +8,7 @@ interface Member {
   readonly suffered: Set<string>;
 }
 
-/** Three members, of which "a" may be odd. */
+/** Three members, of which "a" may diverge. */
 class Told {
   nowMs = 1_000;
   readonly breaches: string[] = [];
@@ -67,8 +67,8 @@ class Told {
   }
 }
 
-describe('the checker of fencing', () => {
-  it('sees a leader that goes on although a majority of others has told it another hash', () => {
+describe('the fencing checker', () => {
+  it('detects a leader that continues after a majority has reported a different hash', () => {
     const told = new Told();
     told.odd('a');
     told.applied(7);
@@ -80,7 +80,7 @@ describe('the checker of fencing', () => {
     expect(told.breaches[0]).toContain('a leads with another state than the others, it heard the hashes of 2 others');
   });
 
-  it('counts by a change that is not committed yet as well', () => {
+  it('also counts the voters of an uncommitted membership', () => {
     const told = new Told();
     told.countedVoters.push(['a', 'b', 'c', 'd', 'e']);
     told.odd('a');
@@ -93,7 +93,7 @@ describe('the checker of fencing', () => {
     expect(told.breaches).toHaveLength(1);
   });
 
-  it('passes one that fences itself, an index of before it was odd, and answers of others that are odd too', () => {
+  it('accepts a fenced member, an index before the divergence, and responses from other diverged members', () => {
     const fenced = new Told();
     fenced.odd('a');
     fenced.applied(7);
@@ -112,7 +112,7 @@ describe('the checker of fencing', () => {
     expect(two.breaches).toEqual([]);
   });
 
-  it('sees any odd member that serves where nothing else is under way, once it has applied an entry', () => {
+  it('detects a diverged member that keeps serving after applying an entry, if there is no other fault', () => {
     const told = new Told();
     told.odd('a');
     told.note(6_000);
@@ -126,7 +126,7 @@ describe('the checker of fencing', () => {
     expect(told.breaches[0]).toContain('a has another state than the others for 5600 ms, and serves');
   });
 
-  it('sees a sound member that fences itself', () => {
+  it('detects a healthy member that fences itself', () => {
     const told = new Told();
     told.replica({ kind: 'fenced', index: 7, own: 'x', majority: 'y' });
     expect(told.breaches).toEqual(['a fences itself, and its state is that of the others']);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ReplicaEvent } from '../../../../src/core/replica/events.ts';
 import { Losses } from '../../../kit/simulator/run/losses.ts';
 
-it('sees a loss that no fault explains, once for each that is not repaired', () => {
+it('detects data loss that no fault explains, once per unrepaired loss', () => {
   const breaches: string[] = [];
   const suffered = new Set<string>();
   const breach = (_checker: string, text: string): void => void breaches.push(text);
@@ -15,7 +15,7 @@ it('sees a loss that no fault explains, once for each that is not repaired', () 
   tell(damaged);
   expect(breaches).toEqual([]);
   tell({ kind: 'state-restored', index: 1 });
-  // Damaged, killed before it has read that, and told after the fault.
+  // The member is killed before it reads the corrupt data, and reports it after the fault.
   suffered.add('data');
   losses.see({ kind: 'started', member: 'a', life: 1 });
   suffered.clear();

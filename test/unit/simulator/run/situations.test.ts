@@ -7,14 +7,14 @@ import { missedSituations } from '../../../kit/simulator/run/situations.ts';
 const all = [...usualSituations, ...combinedSituations, ...rareSituations];
 
 describe('the named situations', () => {
-  it('are at least 150, each named once, and 100 of them have more than one thing in them', () => {
+  it('have at least 150 unique names, including 100 combinations', () => {
     expect(new Set(all).size).toBe(all.length);
     expect(all.length).toBeGreaterThanOrEqual(150);
     expect(combinedSituations.length).toBeGreaterThanOrEqual(100);
     for (const name of combinedSituations) expect(name).toMatch(/ (?:while|with|without) /);
   });
 
-  it('name faults and moments that there are', () => {
+  it('refer only to existing faults and crash points', () => {
     const faults = new Set(allFaults.map(({ name }) => name));
     const moments = new Set<string>(crashPoints);
     const isKnown = (name: string): boolean => {
@@ -25,7 +25,7 @@ describe('the named situations', () => {
     expect(all.filter((name) => !isKnown(name))).toEqual([]);
   });
 
-  it('are missed by name where too few runs came into them, and only where enough have run', () => {
+  it('are reported as missed if too few runs covered them, given enough runs', () => {
     const [first = '', second = ''] = usualSituations;
     const seen = new Map(all.map((name) => [name, 5]));
     expect(missedSituations(seen, 'mixed', 1_000).names).toEqual([]);

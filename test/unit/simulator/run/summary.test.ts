@@ -21,8 +21,8 @@ function report(seed: number, fields: Partial<SeedReport> = {}): SeedReport {
   };
 }
 
-describe('what many runs came to', () => {
-  it('is the sum of all, with the seeds that are to be looked at', () => {
+describe('the summary of many runs', () => {
+  it('adds up the reports and lists the seeds to investigate', () => {
     const summary = new Summary();
     summary.add(report(7));
     summary.add(report(8, { undecided: 'too many steps', faults: [['bridge', 1]] }));

@@ -21,8 +21,8 @@ async function connected(rig: MemoryRig): Promise<void> {
   rig.server.length = 0;
 }
 
-describe('a wire in memory', () => {
-  it('takes the time of its links', async () => {
+describe('the in-memory transport', () => {
+  it('applies the link latency', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     rig.delayMs = 40;
@@ -33,7 +33,7 @@ describe('a wire in memory', () => {
     expect(log).toEqual(['answer echo']);
   });
 
-  it('holds what is sent over a cut link, and delivers it in order once that is whole', async () => {
+  it('holds messages on a cut link, and delivers them in order once it heals', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
@@ -48,7 +48,7 @@ describe('a wire in memory', () => {
     expect(log).toEqual([]);
   });
 
-  it('breaks where pings are not answered, each end by its own time', async () => {
+  it('closes each end after its own keepalive timeout', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
@@ -67,7 +67,7 @@ describe('a wire in memory', () => {
     expect(rig.server).toContain('cancelled true');
   });
 
-  it('tells a client of a process that is gone as soon as the link lets it', async () => {
+  it('notifies a client of a dead process as soon as the link allows', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const log = heard(rig.channel.stream(talk));
@@ -79,7 +79,7 @@ describe('a wire in memory', () => {
     expect(log.at(-1)).toBe('status 14');
   });
 
-  it('leaves a client in doubt where the link is cut too, and resets it at its next word', async () => {
+  it('does not notify a client over a cut link, and resets the connection on its next packet', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
@@ -96,7 +96,7 @@ describe('a wire in memory', () => {
     expect(log.at(-1)).toBe('status 14');
   });
 
-  it('refuses where nobody listens, at once and for a while without asking again', async () => {
+  it('rejects a connection without a listener, and fails fast during the backoff', async () => {
     const rig = new MemoryRig();
     rig.kill();
     const first = asked(rig, 'echo');
@@ -112,7 +112,7 @@ describe('a wire in memory', () => {
     expect(third).toEqual(['answer echo']);
   });
 
-  it('reads the sockets of a process that stood still behind its timers and before its next turn', async () => {
+  it('reads the sockets of a resumed process after its timers and before its next turn', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const clock = rig.serverClock;
@@ -131,7 +131,7 @@ describe('a wire in memory', () => {
     expect(log).toEqual(['answer echo']);
   });
 
-  it('keeps what arrives for a client that stands still', async () => {
+  it('buffers messages for a paused client', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const log = asked(rig, 'echo');
@@ -143,7 +143,7 @@ describe('a wire in memory', () => {
     expect(log).toEqual(['answer echo']);
   });
 
-  it('shows a member the end of a client that is killed as a half-close with a reset right behind it', async () => {
+  it('shows a killed client to the member as a half-close followed by a reset', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const log = heard(rig.channel.stream(talk));
@@ -155,7 +155,7 @@ describe('a wire in memory', () => {
     expect(log).toEqual([]);
   });
 
-  it('lets calls end where a member stops, and cuts those that stay', async () => {
+  it('lets calls finish during a shutdown, and cancels the remaining ones', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const log = heard(rig.channel.stream(talk));
@@ -176,7 +176,7 @@ describe('a wire in memory', () => {
     expect(log.at(-1)).toBe('status 14');
   });
 
-  it('lets no more calls on one connection than a member takes, and the next ones wait', async () => {
+  it('queues calls beyond the concurrent stream limit', async () => {
     const rig = new MemoryRig();
     await connected(rig);
     const streams = Array.from({ length: 129 }, () => rig.channel.stream(talk));

@@ -4,8 +4,8 @@ import { WorldClock } from '../../../kit/simulator/world/world-clock.ts';
 import { MemoryClientStream } from '../../../kit/simulator/wire/client-calls.ts';
 import { SendQueue } from '../../../kit/simulator/wire/send-queue.ts';
 
-describe('a reader that takes its time', () => {
-  it('takes one message each time, gives back room for it alone, and lets no more be sent than its window', () => {
+describe('a slow reader', () => {
+  it('reads and credits one message at a time, and limits the sender to its window', () => {
     const world = new WorldClock();
     const clock = new ProcessClock(new MachineClock(world));
     const sent: number[] = [];
@@ -33,7 +33,7 @@ describe('a reader that takes its time', () => {
       while (world.step(endMs));
     };
     pass(1);
-    // Two that the window holds, and one for the room of the first, which was read at once.
+    // Two fill the window, and a third uses the credit for the first, which was read at once.
     expect([read.length, sent.length]).toEqual([1, 3]);
     pass(100);
     expect([read.length, sent.length]).toEqual([2, 4]);

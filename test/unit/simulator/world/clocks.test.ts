@@ -9,7 +9,7 @@ function runUntil(world: WorldClock, endMs: number): void {
 }
 
 describe('the clock of a simulated world', () => {
-  it('goes from instant to instant: timers by time, then by the order of asking, then the turn', () => {
+  it('runs timers by due time, then in scheduling order, before next-turn callbacks', () => {
     const world = new WorldClock();
     const seen: string[] = [];
     const note = (text: string) => () => void seen.push(`${world.monotonicMs()} ${text}`);
@@ -34,7 +34,7 @@ describe('the clock of a simulated world', () => {
     expect(seen).toEqual(times.toSorted((one, other) => one - other));
   });
 
-  it('lets a turn that asks for a turn wait for what is due at that instant', () => {
+  it('runs due timers before a nested next-turn callback', () => {
     const world = new WorldClock();
     const seen: string[] = [];
     world.nextTurn(() => {
@@ -48,7 +48,7 @@ describe('the clock of a simulated world', () => {
 });
 
 describe('the clock of a process', () => {
-  it('runs as fast as its machine, and its wall clock jumps alone', () => {
+  it('runs at the rate of its machine, and only its wall clock jumps', () => {
     const world = new WorldClock();
     const machine = new MachineClock(world);
     const clock = new ProcessClock(machine);
@@ -66,7 +66,7 @@ describe('the clock of a process', () => {
     expect(clock.monotonicMs()).toBe(450);
   });
 
-  it('holds what is due while it is frozen, and runs it first when it goes on', () => {
+  it('holds due timers while frozen, and runs them first on resuming', () => {
     const world = new WorldClock();
     const clock = new ProcessClock(new MachineClock(world));
     const seen: string[] = [];
@@ -77,7 +77,7 @@ describe('the clock of a process', () => {
     clock.freeze();
     runUntil(world, 50);
     expect(seen).toEqual([]);
-    // What lies in a socket is asked for before: it is read in the turn that follows.
+    // The socket read is scheduled earlier, and runs in the following turn.
     world.nextTurn(() => void seen.push('socket'));
     clock.thaw();
     runUntil(world, 50);
@@ -102,7 +102,7 @@ describe('the clock of a process', () => {
     expect(seen).toEqual(['first']);
   });
 
-  it('runs nothing any more after its end', () => {
+  it('runs no callbacks after the process ends', () => {
     const world = new WorldClock();
     const clock = new ProcessClock(new MachineClock(world));
     let ran = 0;

@@ -3,7 +3,7 @@ import { SeededRandom } from '../../../../src/base/random.ts';
 import { Links } from '../../../kit/simulator/world/links.ts';
 
 describe('links between hosts', () => {
-  it('are open again when the last reason to be cut is lifted, and tell it once', () => {
+  it('heal when the last cut is lifted, and notify the carrier once', () => {
     const links = new Links(new SeededRandom(1));
     const told: string[] = [];
     links.add({ cut: (a, b) => told.push(`cut ${a}${b}`), heal: (a, b) => told.push(`heal ${a}${b}`) });
@@ -17,7 +17,7 @@ describe('links between hosts', () => {
     expect(told).toEqual(['cut ab', 'heal ab']);
   });
 
-  it('take longer in the direction that is slow', () => {
+  it('add latency in the slowed direction', () => {
     const links = new Links(new SeededRandom(1));
     links.slow('a', 'b', 100, 50);
     for (let i = 0; i < 100; i++) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { drainMicrotasks, outsidePromises } from '../../../kit/simulator/world/microtasks.ts';
 
 describe('promises between two steps', () => {
-  it('all go as far as they can, however long their chain is', async () => {
+  it('are fully drained, however long the chain', async () => {
     let reached = 0;
     await outsidePromises(() => {
       const chain = async (): Promise<void> => {
@@ -21,7 +21,7 @@ describe('promises between two steps', () => {
     });
   });
 
-  it('tell what the work throws', async () => {
+  it('reject with the error that the work throws', async () => {
     await expect(
       outsidePromises(() => {
         throw new Error('thrown');
