@@ -58,7 +58,7 @@ export interface SimulationOptions {
   readonly observers?: (view: RunView) => readonly Observer[];
 }
 
-/** Ends the loop over a run whose breach was noted. */
+/** A run that exceeds this many steps is reported as a violation. */
 const stepsPerRunMax = 30_000_000;
 const stepsPerTurn = 200;
 const formMsMax = 60_000;
