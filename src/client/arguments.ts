@@ -3,8 +3,8 @@ import { misspelt } from '../base/text/nearest-name.ts';
 import { ClientError } from './client-error.ts';
 import { fieldPath } from './input-checks.ts';
 
-// Programs in JavaScript have no compiler that compares their arguments with the types of this library. A value of the
-// wrong kind would end in a TypeError deep inside, or be encoded as something else.
+// Runtime type checks for JavaScript callers. Without them, a value of the wrong type would cause a TypeError deep in
+// the library, or be encoded as something else.
 
 type Check = (field: string, value: unknown) => void;
 
@@ -22,12 +22,12 @@ const text: Check = (field, value) => {
   if (typeof value !== 'string') refuse(field, value, 'a string');
 };
 
-/** The error does not show it. */
+/** Keeps the value out of the error message. */
 const secret: Check = (field, value) => {
   if (typeof value !== 'string') throw ClientError.invalidField(field, 'must be a string');
 };
 
-/** Environment variables hold numbers as text, which the encoder reads as well. */
+/** Also accepts numeric strings, as read from environment variables; the encoder handles them. */
 const whole: Check = (field, value) => {
   if (typeof value === 'number' || (typeof value === 'string' && /^\d{1,15}$/.test(value))) return;
   refuse(field, value, 'a whole number');
@@ -79,19 +79,22 @@ const textByKey: Check = (field, value) => {
 const anything: Check = () => undefined;
 
 /**
- * Refuses a misspelt option, which would have no effect. Other names pass: programs may hand over whole objects of this
- * library, such as an instance or an entry.
+ * Rejects a misspelt option, which would be silently ignored. Other unknown names are allowed, because callers may pass
+ * whole objects from this library, such as an instance or an entry.
  */
 function refuseMisspelt(field: string, given: Readonly<Record<string, unknown>>, known: readonly string[]): void {
   for (const name of Object.keys(given)) {
     if (given[name] === undefined || known.includes(name)) continue;
     const meant = misspelt(name, known);
     if (meant === undefined || given[meant] !== undefined) continue;
-    throw ClientError.invalidField(field === '' ? name : `${field}.${name}`, `is no option; did you mean ${meant}?`);
+    throw ClientError.invalidField(
+      field === '' ? name : `${field}.${name}`,
+      `is not an option; did you mean ${meant}?`,
+    );
   }
 }
 
-/** An object with these fields, and others that are not like them; those named last must be there. */
+/** Checks an object's fields. Unknown fields are allowed unless they look like misspellings. */
 function objectOf(checks: Readonly<Record<string, Check>>, ...required: readonly string[]): Check {
   const entries = Object.entries(checks);
   const known = Object.keys(checks);
@@ -122,7 +125,7 @@ const configOperation: Check = (field, value) => {
   else refuse(field, value, 'either put or delete');
 };
 
-/** An object by keys, each with such a value. */
+/** Applies `check` to every value of an object. */
 function byKey(check: Check, what: string): Check {
   return (field, value) => {
     if (typeof value !== 'object') refuse(field, value, `a plain object of ${what}`);
@@ -168,7 +171,7 @@ const instanceFields = {
   metadata: textByKey,
   region: text,
   zone: text,
-  // What a member of a newer version said is left out when the instance is sent back.
+  // A status from a newer member is omitted when the instance is sent back.
   status: oneOf(...statuses, 'unrecognised'),
   check: healthCheck,
   moreChecks: listOf(healthCheck),
@@ -180,12 +183,12 @@ const conditions = { ifAbsent: flag, ifIncarnation: whole, keepEqual: flag };
 
 const lifetime: Check = (field, value) => {
   if (!['ttlMs', 'leaseId', 'persistent'].some((name) => name in (Object(value) as object))) {
-    throw ClientError.invalidField(field, 'says nothing; give ttlMs, leaseId, or persistent: true');
+    throw ClientError.invalidField(field, 'is empty; give ttlMs, leaseId, or persistent: true');
   }
   objectOf({
     ttlMs: whole,
     leaseId: whole,
-    persistent: onlyTrue('for an instance that goes away give ttlMs or leaseId'),
+    persistent: onlyTrue('for an instance that expires give ttlMs or leaseId'),
   })(field, value);
 };
 
@@ -239,7 +242,7 @@ const selector: Check = (field, value) => {
 };
 const changing = { force: flag, reason: text, signal };
 
-/** Of the arguments of each method. Each throws ClientError INVALID_FIELD; ranges and lengths are checked later. */
+/** Argument type checks by method. Each throws ClientError INVALID_FIELD; ranges and lengths are checked later. */
 export const checkArguments = {
   client: objectOf({
     servers: anything,

@@ -13,17 +13,17 @@ export type ClientCode = Exclude<keyof typeof status, number>;
  *
  * - UNREACHABLE: no connection; nothing was sent.
  * - BROKEN: the connection ended during the call.
- * - TIMEOUT: no answer in time.
+ * - TIMEOUT: no response in time.
  * - TOO_MANY: a limit of this client (limits.ts).
  * - CLOSED: the client, watch or keeper was closed.
  * - CANCELLED: the AbortSignal of the call was aborted; `cause` is its reason.
  * - BAD_ANSWER: the member broke the protocol.
- * - UNRECOGNISED: an error of something other than a Rollcall member, or of a newer one.
+ * - UNRECOGNISED: an error from a newer member, or from a server that is not Rollcall.
  * - NOT_CALLABLE: a service has no instance to call.
  */
 export type ClientReason = Reason | (typeof ownReasons)[number];
 
-/** The reasons of the client; docs/reference/json.md lists them. */
+/** Reasons that originate in the client; docs/reference/json.md lists them. */
 export const ownReasons = [
   'UNREACHABLE',
   'BROKEN',
@@ -50,7 +50,7 @@ export class ClientError extends Error {
   override readonly name = 'ClientError';
   readonly code: ClientCode;
   readonly reason: ClientReason;
-  /** Path of the wrong field as in the proto files, e.g. `instance.endpoints[2].port`. */
+  /** Path of the invalid field as in the proto files, e.g. `instance.endpoints[2].port`. */
   readonly field: string | undefined;
   /** How long the member asked to wait before the next attempt. */
   readonly retryAfterMs: number | undefined;
@@ -58,7 +58,7 @@ export class ClientError extends Error {
   readonly address: string | undefined;
   /** For writes: the change may have been applied although it was not acknowledged. */
   readonly mayHaveApplied: boolean;
-  /** Further facts from the member, for programs; docs/reference/errors.md lists them. */
+  /** Machine-readable details from the member; docs/reference/errors.md lists them. */
   readonly facts: Readonly<Record<string, string>>;
 
   constructor(code: ClientCode, reason: ClientReason, message: string, options: ClientErrorOptions = {}) {
@@ -78,12 +78,12 @@ export class ClientError extends Error {
     return this.code === 'UNAVAILABLE' || this.code === 'DEADLINE_EXCEEDED' || this.retryAfterMs !== undefined;
   }
 
-  /** The error concerns only this member: another one can be asked at once, without a pause. */
+  /** The error is specific to this member, so another can be tried without backoff. */
   get isOfOneMember(): boolean {
     return this.reason === 'NOT_SERVING' || this.reason === 'MEMBER_FENCED';
   }
 
-  /** The address does not know the call: it is another port, or a member of another version. */
+  /** The server does not implement the method: the port is wrong, or the member runs another version. */
   get isForeign(): boolean {
     return this.code === 'UNIMPLEMENTED';
   }
@@ -106,14 +106,14 @@ export class ClientError extends Error {
 
   static badAnswer(address: string, problem: string, cause?: unknown, mayHaveApplied = false): ClientError {
     // UNAVAILABLE: another member, or a new stream, may do better.
-    return new ClientError('UNAVAILABLE', 'BAD_ANSWER', `${address} sent an invalid answer: ${problem}`, {
+    return new ClientError('UNAVAILABLE', 'BAD_ANSWER', `${address} sent an invalid response: ${problem}`, {
       address,
       cause,
       mayHaveApplied,
     });
   }
 
-  /** An error inside an answer, which only has a reason and a text. */
+  /** Converts an error embedded in a response, which has only a reason and a message. */
   static ofReason(address: string | undefined, reason: string, message: string): ClientError {
     if (!isReason(reason)) return new ClientError('UNKNOWN', 'UNRECOGNISED', `${reason}: ${message}`, { address });
     return new ClientError(reasonCodes[reason], reason, message, {
@@ -143,8 +143,8 @@ export class ClientError extends Error {
 }
 
 /**
- * Whether `error` is more informative: an answer says more than a failed connection, that says more than a port where
- * nothing listens, and a timeout says nothing.
+ * Whether `error` is more informative than `told`. From most to least informative: a response, a failed connection, a
+ * refused connection, a timeout.
  */
 export function tellsMore(error: ClientError, told: ClientError | undefined): boolean {
   if (error.reason === 'TIMEOUT') return false;
@@ -166,7 +166,7 @@ function whyUnreachable(message: string): string {
   const cause = connectFailure(message);
   if (cause === 'TLS: wrong version number') return 'this port does not use TLS, and this client does';
   if (cause.includes('before secure TLS connection')) return `${cause}; perhaps this port does not use TLS`;
-  // HTTP/2 clients report this for an answer in HTTP/1, and the other one if a server with TLS speaks only that.
+  // An HTTP/1 response causes the first error; a TLS server that offers only HTTP/1 causes the second.
   if (!cause.startsWith('Protocol error') && !cause.includes('no application protocol')) return cause;
   return 'this is not a gRPC port, but perhaps the HTTP port of a member; use the port of `listen.client`';
 }
@@ -176,7 +176,7 @@ function codeName(code: number): ClientCode {
   return name === undefined ? 'UNKNOWN' : (name as ClientCode);
 }
 
-/** How the connection failed, judging by the texts of grpc-js; undefined if there was an answer. */
+/** Classifies a connection failure by the grpc-js message; undefined if the server responded. */
 function connectionReason(error: ServiceError): 'UNREACHABLE' | 'BROKEN' | undefined {
   if (error.code === status.UNAVAILABLE) {
     return /^(?:No connection established|Name resolution failed)/.test(error.details) ? 'UNREACHABLE' : 'BROKEN';
@@ -208,7 +208,7 @@ function detailsOf(error: ServiceError): Details {
       if (typeof type_url === 'string' && value instanceof Uint8Array) readDetail(details, type_url, value);
     }
   } catch {
-    // Code and message are still valid with a damaged trailer.
+    // The code and message are still valid if the trailer is malformed.
   }
   return details;
 }

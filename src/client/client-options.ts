@@ -13,11 +13,11 @@ export interface ClientOptions {
    * the environment variable ROLLCALL_SERVER, else the members that `rollcall dev` and `npm start` run on this machine.
    */
   readonly servers?: string | readonly string[] | undefined;
-  /** Default: as the environment says it, see ClientTls; else plaintext. */
+  /** Default: from the environment (see ClientTls), otherwise plaintext. */
   readonly tls?: ClientTls | undefined;
   /**
-   * Says who this client is, beside a certificate or without one: a token of Rollcall, or a JWT such as that of a
-   * Kubernetes service account. Only sent over TLS, and to loopback addresses. Default: that of `tokenFile`.
+   * Authenticates this client, with or without a certificate: a Rollcall token, or a JWT such as a Kubernetes service
+   * account token. Sent only over TLS or to loopback addresses. Default: read from `tokenFile`.
    */
   readonly token?: string | undefined;
   /**
@@ -25,13 +25,13 @@ export interface ClientOptions {
    * ROLLCALL_TOKEN_FILE, else the token in ROLLCALL_TOKEN, else none.
    */
   readonly tokenFile?: string | undefined;
-  /** Time limit for a call with its retries, ms; 1 to 600,000, default 10,000. At most 45,000 for writes. */
+  /** Timeout for a call with its retries, ms; 1 to 600,000, default 10,000. At most 45,000 for writes. */
   readonly callTimeoutMs?: number | undefined;
-  /** Time limit for one attempt, ms; default 3,000. A live member answers within two election timeouts. */
+  /** The timeout per attempt, ms; default 3,000. A live member responds within two election timeouts. */
   readonly attemptTimeoutMs?: number | undefined;
   /**
-   * Ask the members in random order, so that clients spread over them; false: as given. Default true. The
-   * default addresses are asked as they are listed: they may belong to different clusters.
+   * Try members in random order, to spread clients across them; false: in the given order. Default true. The default
+   * addresses are always tried in order, because they may belong to different clusters.
    */
   readonly spread?: boolean | undefined;
   /** Fail at once if no address accepts a connection, instead of waiting for one. Default false. */
@@ -48,7 +48,7 @@ export interface ClientOptions {
    * the first one that this client registers.
    */
   readonly serviceName?: string | undefined;
-  /** Tell the map how often this program calls each service, and how the calls end. Default true. */
+  /** Report this program's call counts and outcomes for the service map. Default true. */
   readonly reportCalls?: boolean | undefined;
   /** Default: the clock and randomness of the system. */
   readonly clock?: Clock | undefined;
@@ -58,6 +58,6 @@ export interface ClientOptions {
 }
 
 export interface KeepAliveOptions extends LeaseListener, CallOptions {
-  /** Kept from the start; others by `LeaseKeeper.add`. */
+  /** The initial leases to renew. Add others with `LeaseKeeper.add`. */
   readonly leaseIds?: readonly number[] | undefined;
 }

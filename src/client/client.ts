@@ -70,11 +70,11 @@ export type { ClientOptions, KeepAliveOptions };
  * and `close()` leaves nothing open.
  */
 export class RollcallClient {
-  /** For operators: the members of the cluster, and who leads. */
+  /** Membership, leadership and backups. */
   readonly cluster: ClusterOrders;
-  /** Who may do what: roles and tokens. */
+  /** Access control: roles and tokens. */
   readonly access: AccessOrders;
-  /** Settings of services. */
+  /** The key-value configuration store. */
   readonly config: ConfigOrders;
   readonly #pool: MemberPool;
   readonly #clock: Clock;
@@ -196,7 +196,7 @@ export class RollcallClient {
 
   /**
    * All instances of a service or a namespace as of one revision, even if there are many. Uses the stream of watches.
-   * Rejects with TIMEOUT, or the cause of the delay, if the answer is not complete in time.
+   * Rejects with TIMEOUT, or the cause of the delay, if the result is not complete in time.
    */
   async discoverStream(options: types.DiscoverStreamOptions): Promise<types.DiscoveredCut> {
     checkArguments.watch('', options);
@@ -206,7 +206,7 @@ export class RollcallClient {
     const watch = this.watch({ ...watchOptions, once: true, firstBatchTimeoutMs: timeoutMs });
     const { value: batch } = await watch.next();
     watch.close();
-    // It ends without one only if it is closed from outside.
+    // The watch ends without a batch only if it was aborted or the client was closed.
     if (batch === undefined) {
       throw signal?.aborted === true ? ClientError.cancelled(signal) : ClientError.closed('the client');
     }
@@ -229,8 +229,8 @@ export class RollcallClient {
   }
 
   /**
-   * Where to call a service, the best instance first. Never empty while an instance could work: if none is callable,
-   * those that only a failing check keeps out are returned, and the answer is `degraded`.
+   * Returns a service's endpoints, best first. Never empty while an instance could work: if none is callable, it
+   * returns those excluded only by a failing check and marks the result `degraded`.
    */
   async resolve(service: string, options: types.ResolveOptions = {}): Promise<types.Resolved> {
     return traffic.resolve((...call) => this.#call(...call), service, options);
@@ -242,8 +242,8 @@ export class RollcallClient {
   }
 
   /**
-   * Takes instances out: they stay registered, and nobody calls them. Also covers instances that register while it
-   * lasts. Once `listWatchers` with the revision of the answer returns nobody, every watcher knows.
+   * Drains instances: they stay registered but receive no traffic. Also covers instances that register during the
+   * drain. Every watcher has seen the drain once `listWatchers` with the response's revision returns none.
    */
   async drain(service: string, options: types.DrainOptions): Promise<types.Drained> {
     return traffic.drain((...call) => this.#call(...call), service, options);
@@ -264,7 +264,7 @@ export class RollcallClient {
     return listPolicies((...call) => this.#call(...call), options);
   }
 
-  /** Names another cluster, or changes how it is reached. `null` forgets it. */
+  /** Adds or updates a remote cluster. `null` removes it. */
   async setRemote(
     name: string,
     remote: types.Remote | null,
@@ -273,33 +273,33 @@ export class RollcallClient {
     return setRemote((...call) => this.#call(...call), name, remote, options);
   }
 
-  /** How the current member gets on with the other clusters, and the fallbacks by which calls leave. */
+  /** Returns the current member's connection status for each remote cluster, and the active fallbacks. */
   async listRemotes(options: types.CallOptions = {}): Promise<types.RemotesListed> {
     return listRemotes((...call) => this.#call(...call), options);
   }
 
-  /** Who watches a service, and up to which revision each has acknowledged it. */
+  /** Lists a service's watchers and the revision that each has acknowledged. */
   async listWatchers(service: string, options: types.ListWatchersOptions = {}): Promise<types.WatchersListed> {
     return traffic.listWatchers((...call) => this.#call(...call), service, options);
   }
 
-  /** Who calls whom, how often and how well. With `service`: only its callers, and what it calls. */
+  /** Returns the service map with call statistics. With `service`: only its callers and dependencies. */
   async map(options: types.MapOptions = {}): Promise<types.MapRead> {
     return readMap((...call) => this.#call(...call), options);
   }
 
-  /** Reports for an instance with a check of the kind `ttl` that it works, or that it does not. */
+  /** Reports a pass or failure for an instance with a `ttl` check. */
   async reportHealth(options: types.ReportHealthOptions): Promise<types.HealthReported> {
     return traffic.reportHealth((...call) => this.#call(...call), options);
   }
 
-  /** What the current member knows about the cluster. Works without a leader. */
+  /** Returns the current member's view of the cluster. Works without a leader. */
   async status(options: types.CallOptions = {}): Promise<types.MemberReport> {
     checkArguments.callOptions('', options);
     return fromStatus(await this.#call('status', {}, { write: false, signal: options.signal }));
   }
 
-  /** The same from one member, which need not be one of `servers`. Does not retry. */
+  /** Like `status`, for a specific member, which need not be in `servers`. Does not retry. */
   async statusOf(
     address: string,
     options: types.CallOptions & { readonly timeoutMs?: number | undefined } = {},
@@ -339,7 +339,7 @@ export class RollcallClient {
     if (progressIntervalMs !== undefined) checkWithin('progressIntervalMs', progressIntervalMs, 100, 86_400_000);
     const max = clientLimits.watchesMax;
     if (this.#watchStream.watches >= max) {
-      throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} watches are open, allowed are at most ${max}`);
+      throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} watches are open, at most ${max} are allowed`);
     }
     const watch = new Watch(options, this.#watchStream, this.#clock);
     this.#watchStream.add(watch);
@@ -388,15 +388,15 @@ export class RollcallClient {
   }
 
   /**
-   * Gets a lock, and keeps it until `unlock`, or until this process cannot renew it. Waits in the order of the calls.
-   * Pass `fence` to what the lock protects, and stop when `lost` is aborted.
+   * Acquires a lock and holds it until `unlock`, or until this process cannot renew it. Waiters are served in order.
+   * Pass `fence` to the protected resource, and stop when `lost` is aborted.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     this.#assertOpen();
     return this.#locks.lock(name, options);
   }
 
-  /** Who has which lock, and who waits. */
+  /** Lists locks with their holders and waiters. */
   listLocks(options: ListLocksOptions = {}): Promise<LocksListed> {
     return this.#locks.list(options);
   }

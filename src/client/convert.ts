@@ -34,8 +34,8 @@ type HeaderMessage = rollcall.v1.ResponseHeader.$Properties;
 export const defaultNamespace = 'default';
 const defaultWeight = 100;
 
-// In the order of the numbers that the enums of rollcall.v1 give them, from 0 or, where 0 says nothing, from 1.
-/** An instance that says nothing is up. */
+// In the order of the rollcall.v1 enums, starting at 0, or at 1 where 0 is unspecified.
+/** An unspecified status means `up`. */
 const statuses: readonly InstanceStatus[] = ['up', 'starting', 'up', 'draining', 'down'];
 const causes: readonly RemovalCause[] = ['unspecified', 'deregistered', 'lease-expired', 'lease-revoked'];
 const batchStatuses = ['registered', 'replaced', 'kept'] as const;
@@ -99,7 +99,7 @@ export function toFilter(filter: InstanceFilter | undefined): rollcall.v1.Instan
   };
 }
 
-/** 0 for the status of a newer version, which is thereby left out. */
+/** Returns 0, which omits the field, for a status from a newer version. */
 export function toStatus(status: InstanceStatus): rollcall.v1.InstanceStatus {
   return Math.max(0, statuses.lastIndexOf(status));
 }
@@ -137,7 +137,7 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
     version: spec?.version ?? '',
     weight: spec?.weight ?? defaultWeight,
     tags: spec?.tags ?? [],
-    // A copy by own keys: a key may be named as a property of every object.
+    // Copy own keys only: a key may collide with a property of Object.prototype.
     metadata: Object.fromEntries(Object.entries(spec?.metadata ?? {})),
     region: spec?.locality?.region ?? '',
     zone: spec?.locality?.zone ?? '',
@@ -239,7 +239,7 @@ function fromPeer(peer: rollcall.v1.MemberStatus.$Properties): PeerReport {
   return { ...fieldsOf(v1.MemberStatus, peer), kind: memberKinds[(peer.kind ?? 0) - 1] ?? 'unknown' };
 }
 
-/** ListMembersResponse, and the answers to the changes, which are alike. */
+/** Converts ListMembersResponse and the membership change responses, which have the same shape. */
 export function fromMembership({ membership }: rollcall.v1.ListMembersResponse.$Properties): Membership {
   const fields = fieldsOf(v1.Membership, membership);
   return { ...fields, members: fields.members.map(fromMember) };
@@ -249,7 +249,7 @@ function fromMember(member: rollcall.v1.Member.$Properties): ClusterMember {
   return { ...fieldsOf(v1.Member, member), kind: memberKinds[(member.kind ?? 0) - 1] ?? 'unknown' };
 }
 
-/** What a member may have chosen of an instance that is registered. */
+/** Extracts the fields that a member may fill in during registration. */
 export function fromRegistered(spec: rollcall.v1.InstanceSpec.$Properties): Pick<Registered, 'id' | 'endpoints'> {
   return { id: spec.id ?? '', endpoints: (spec.endpoints ?? []).map(fromEndpoint) };
 }

@@ -1,4 +1,4 @@
-// What `import ... from 'rollcall/grpc'` gives.
+// The entry point of `rollcall/grpc`.
 import type { experimental } from '@grpc/grpc-js';
 import { SystemClock } from '../base/system-clock.ts';
 import { checkArguments } from './arguments.ts';
@@ -28,7 +28,7 @@ export function register(grpc: GrpcModule, client: RollcallClient, options: Regi
   const { keyFrom, ...others } = options;
   checkArguments.resolver('', others);
   if (keyFrom !== undefined && !(typeof keyFrom === 'string' && /^[\w.-]+$/.test(keyFrom))) {
-    throw ClientError.invalidField('keyFrom', 'must be a name of metadata, such as "user-id"');
+    throw ClientError.invalidField('keyFrom', 'must be a metadata key, such as "user-id"');
   }
   const { policy, slowStartMs, zone } = others;
   const hasChooser = [keyFrom, policy, slowStartMs, zone].some((given) => given !== undefined);

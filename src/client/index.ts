@@ -1,4 +1,4 @@
-// What `import ... from 'rollcall'` gives.
+// The entry point of the `rollcall` package.
 export type { ClientOptions, KeepAliveOptions } from './client-options.ts';
 export type { ClientTls } from './connection/client-tls.ts';
 export { RollcallClient } from './client.ts';

@@ -2,7 +2,7 @@ import { timerMsMax } from '../base/clock.ts';
 import { ClientError } from './client-error.ts';
 import type { InstanceFilter, MetadataCondition } from './types.ts';
 
-// What a client refuses before it sends anything. The members check everything again.
+// Client-side validation. The members validate everything again.
 
 const nameBytesMax = 128;
 const idBytesMax = 256;
@@ -11,7 +11,7 @@ const localityBytesMax = 64;
 const metadataKeyBytesMax = 128;
 const metadataBytesMax = 8 * 1024;
 const versionRangeBytesMax = 256;
-/** Of each list of a filter; statuses are as many as there are. */
+/** The maximum length of each filter list. The status list may hold every status. */
 const filterListMax = 16;
 const statusesMax = 4;
 const filterIdsMax = 64;
@@ -54,7 +54,7 @@ export function checkInstanceId(field: string, id: string): void {
 /** '' if unknown. */
 export function checkClusterId(field: string, clusterId: string): void {
   if (/^(?:[0-9a-f]{32})?$/.test(clusterId)) return;
-  throw ClientError.invalidField(field, `is "${clusterId}", must have 32 of 0-9 and a-f`);
+  throw ClientError.invalidField(field, `is "${clusterId}", must be 32 lowercase hexadecimal digits`);
 }
 
 export function checkWithin(field: string, value: number, min: number, max: number): void {
@@ -63,7 +63,7 @@ export function checkWithin(field: string, value: number, min: number, max: numb
   throw ClientError.invalidField(field, `is ${value}, must be ${kind}${min} to ${max}`);
 }
 
-/** A time that a timer can be set for, ms. */
+/** Checks that a duration is within the range of a timer. */
 export function checkTimeout(field: string, ms: number): void {
   if (ms >= 0 && ms <= timerMsMax) return;
   throw ClientError.invalidField(field, `is ${ms}, must be 0 to ${timerMsMax}`);
@@ -82,7 +82,7 @@ const uint32Fields: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Checks numbers before the encoder, which would cut them to fit their fields: 925.5 to 925, -1 to 2^64 - 1. Such a
+ * Checks numbers before the encoder, which would coerce them to fit their fields: 925.5 to 925, -1 to 2^64 - 1. Such a
  * request could end a lease of another client.
  */
 export function withWholeNumbers<M extends object>(message: M): M {
@@ -101,7 +101,7 @@ function checkNumbers(message: object, path: string): void {
   }
 }
 
-/** As in the proto files. */
+/** Builds a field path in snake case, as in the proto files. */
 export function fieldPath(path: string, name: string): string {
   const snake = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
   return path === '' ? snake : `${path}.${snake}`;
@@ -117,7 +117,7 @@ export function checkFilter(filter: InstanceFilter): void {
     checkConditions(path, exception);
     const { callable = false, ...texts } = exception;
     const asks = callable || Object.values(texts).some((value) => value !== undefined && value.length > 0);
-    if (!asks) throw ClientError.invalidField(path, 'asks for nothing, and would leave out everything');
+    if (!asks) throw ClientError.invalidField(path, 'is empty, and would exclude every instance');
   }
 }
 
@@ -152,7 +152,7 @@ function checkCondition(path: string, condition: MetadataCondition): void {
 function checkTexts(field: string, texts: readonly string[], bytesMax: number, countMax = filterListMax): void {
   checkWithin(`${field}.length`, texts.length, 0, countMax);
   for (const text of texts) {
-    if (text === '') throw ClientError.invalidField(field, 'holds an empty text');
+    if (text === '') throw ClientError.invalidField(field, 'contains an empty string');
     checkBytes(field, text, bytesMax);
   }
 }

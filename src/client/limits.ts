@@ -1,6 +1,6 @@
 const mib = 1024 * 1024;
 
-/** Limits and times of a client. Those marked as settable are defaults of ClientOptions or SessionOptions. */
+/** Limits and timeouts of a client. Those marked as settable are defaults of ClientOptions or SessionOptions. */
 export const clientLimits = {
   /** Addresses given to one client. */
   addressesMax: 64,
@@ -23,59 +23,59 @@ export const clientLimits = {
   repeatWriteMsMax: 45_000,
   /** If connecting takes longer, the next call starts a new connection. Below `attemptTimeoutMs`. */
   connectMsMax: 2_500,
-  /** From a failed attempt to connect to a member to the next one; calls in between fail at once. */
+  /** The minimum delay after a failed connection attempt; calls in between fail immediately. */
   reconnectMsMin: 100,
   backoffMsMin: 50,
   backoffMsMax: 2_000,
-  /** Unary calls at once; more are refused here. As many as one member takes. */
+  /** Concurrent unary calls; more are rejected locally. Matches a member's limit. */
   callsInFlightMax: 2_048,
-  /** An answer: above a page of 4 MiB with its header. */
+  /** The maximum response size; exceeds a 4 MiB page plus its header. */
   receiveBytesMax: 8 * mib,
-  /** Pages of one answer. */
+  /** Pages per result. */
   pagesMax: 10_000,
 
-  /** From the first call to a service until the map is told. */
+  /** The delay from the first call to a service until its report for the service map. */
   firstCallReportMs: 1_000,
-  /** Between later reports; the member chooses. */
+  /** The range of the interval between later reports, which the member chooses. */
   callReportMsMin: 5_000,
   callReportMsMax: 300_000,
 
-  /** A backup ends if its member sends nothing for so long. Above the time that a member may take to begin. */
+  /** The idle timeout of a backup stream. Longer than a member may take to start. */
   backupSilenceMs: 30_000,
 
-  /** Watches of one client: as many as a member takes on one stream. */
+  /** Watches per client. Matches a member's limit per stream. */
   watchesMax: 1_000,
-  /** Watches of keys of one client: each has a stream, and a member takes 128 on one connection. */
+  /** Key watches per client. Each has a stream, and a member accepts 128 per connection. */
   configWatchesMax: 64,
-  /** How long a schema of keys, or that there is none, is known without asking again. */
+  /** How long a key schema, or its absence, is cached. */
   schemaKeptMs: 10_000,
   schemasKeptMax: 1_000,
-  /** Messages that wait for the reader of one of them; beyond, it gets the rest from a new stream. */
+  /** Buffered bytes per key watch. Above this, the reader gets the rest from a new stream. */
   configWatchQueueBytesMax: 8 * mib,
-  /** Events that wait for the reader of one watch; beyond, they are merged into one reset. */
+  /** Buffered events per watch. Above this, they are merged into one reset. */
   watchQueueEventsMax: 10_000,
   /** How often a quiet watch gets a progress batch. */
   progressIntervalMs: 5_000,
-  /** Between two acknowledgements of the watches of a client. */
+  /** The minimum interval between a client's watch acknowledgements. */
   ackIntervalMs: 100,
   /** A stream that breaks sooner counts as a further consecutive failure. */
   streamLastedMsMin: 1_000,
-  /** A stream is given up after this much silence; later if all its watches want fewer progress batches. */
+  /** The idle timeout of a watch stream; longer if all its watches request fewer progress batches. */
   watchSilenceMs: 15_000,
   /**
-   * The same before the first message, if another member can be asked. Above two election timeouts (2 s), within which
-   * a member answers. Doubles after each round without any message.
+   * The timeout for a watch stream's first message, if there is another member. Longer than the two election timeouts
+   * (2 s) within which a member responds. Doubles after each round without any message.
    */
   watchFirstWordMs: 3_000,
   /** A member whose progress batches are older than this has lost its leader: another one is asked. */
   watchAgeMsMax: 15_000,
 
-  /** A resolver whose watch was refused tries again after this, up to twice as long. */
+  /** A resolver retries a rejected watch after one to two times this delay. */
   resolverRetryMs: 10_000,
   slowStartMsMax: 3_600_000,
-  /** Services that gRPC channels have called. Beyond, one without a channel is no longer watched. */
+  /** Services cached for gRPC channels. Above this, one without a channel is evicted. */
   grpcServicesKept: 100,
-  /** Services that are called by `fetch`; beyond, the least recently called one is forgotten. */
+  /** Resolvers cached for `fetch`. Above this, the least recently used is evicted. */
   keptResolversMax: 100,
 
   /** Sessions of one client: they all fit on one member, at `sessionStreamsPerConnection`. */
@@ -88,30 +88,30 @@ export const clientLimits = {
   sessionTtlMsMax: 86_400_000,
   /** Instances of one session. */
   sessionInstancesMax: 100_000,
-  /** Unanswered operations of one session; more are refused here. */
+  /** Pending operations per session; more are rejected locally. */
   sessionQueuedMax: 100_000,
   sessionQueuedBytesMax: 64 * mib,
-  /** One write: as many operations as a member takes, and bytes below its bound of 1 MiB for a message. */
+  /** Limits per write: a member's operation limit, and a size below its 1 MiB message limit. */
   sessionWriteOperationsMax: 1_000,
   sessionWriteBytesMax: 900 * 1024,
   /** Size of one encoded instance, as on the members. */
   specBytesMax: 64 * 1024,
   /**
-   * How long the answer to `open` may take: a third of the TTL, within these limits. A member answers within two
-   * election timeouts (2 s), or a little later if the request had to wait.
+   * The timeout for `open`: a third of the TTL, within these limits. A member responds within two election timeouts (2
+   * s), or a little later if the request was queued.
    */
   sessionOpenAnswerMsMin: 1_000,
   sessionOpenAnswerMsMax: 3_000,
-  /** Doubles after each opening without an answer, up to this. */
+  /** The `open` timeout doubles each time it expires, up to this. */
   sessionOpenAnswerMsLongest: 30_000,
-  /** Unanswered openings of one client; further sessions wait. */
+  /** `open` requests in flight per client; further sessions wait. */
   sessionOpeningsMax: 256,
-  /** A ping is sent, and must be answered, within a third of the TTL, but at most within these. */
+  /** Caps on the ping interval and ping timeout, which are otherwise a third of the TTL. */
   sessionPingMsMax: 30_000,
   sessionPongMsMax: 10_000,
   /**
-   * How long the answer to a write may take before another member is asked, if there is one. Above the two election
-   * timeouts (2 s) for which a member tries. Doubles after each write without an answer.
+   * The timeout before a write moves to another member, if there is one. Longer than the two election timeouts (2 s)
+   * for which a member tries. Doubles each time it expires.
    */
   sessionWriteAnswerMs: 3_000,
   /**
@@ -124,7 +124,7 @@ export const clientLimits = {
   /** A session returns to its first member after this, up to twice as long; later if that fails. */
   sessionHomeMsMin: 5_000,
   sessionHomeMsMax: 300_000,
-  /** How long the answer to a half-close may take before it is tried on another member. */
+  /** The timeout before a half-close is retried on another member. */
   sessionCloseAnswerMs: 5_000,
   /** How long a member may take to end a stream that was left; then it is cancelled. */
   sessionLeaveMs: 1_000,
@@ -139,9 +139,9 @@ export const clientLimits = {
   /** Leases of one keeper. */
   leasesMax: 100_000,
   leaseIdsPerRequestMax: 1_000,
-  /** Unanswered requests of one stream; more wait here. */
+  /** Requests in flight per stream; more are queued locally. */
   keepAliveUnansweredMax: 32,
-  /** How long an answer may take: a third of the shortest TTL, within these limits. */
+  /** The renewal timeout: a third of the shortest TTL, within these limits. */
   keepAliveAnswerMsMin: 500,
   keepAliveAnswerMsMax: 3_000,
 } as const;

@@ -10,7 +10,7 @@ export type * from './traffic/policy-types.ts';
 export type * from './traffic/remote-types.ts';
 export type * from './traffic/traffic-types.ts';
 
-/** What every method takes. */
+/** Options that every method accepts. */
 export interface CallOptions {
   /** Ends the call, which rejects with CANCELLED; closes what the method has opened. */
   readonly signal?: AbortSignal | undefined;
@@ -28,7 +28,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/** Which instance. */
+/** Identifies an instance. */
 export interface InstanceKey {
   /** Default `default`. */
   readonly namespace?: string | undefined;
@@ -36,10 +36,10 @@ export interface InstanceKey {
   readonly id: string;
 }
 
-/** The same with its namespace, as answers have it. */
+/** An instance key with its namespace filled in, as in responses. */
 export type WholeKey = Readonly<Record<keyof InstanceKey, string>>;
 
-/** What is registered of one running copy of a service. Bounds: proto/rollcall/v1/instance.proto. */
+/** The registration data of one service instance. Limits: proto/rollcall/v1/instance.proto. */
 export interface InstanceInput extends InstanceKey {
   /** 1 to 16, names unique. */
   readonly endpoints: readonly Endpoint[];
@@ -56,7 +56,7 @@ export interface InstanceInput extends InstanceKey {
   readonly check?: HealthCheck | undefined;
   /** Further checks, at most 15. The instance is failing if any of its checks fails. */
   readonly moreChecks?: readonly HealthCheck[] | undefined;
-  /** Only for Consul's interface: what it keeps of a registration, as JSON. Send back what you have read. */
+  /** Registration data of the Consul API, as JSON. Send it back unchanged. */
   readonly consul?: string | undefined;
 }
 
@@ -64,8 +64,8 @@ export interface InstanceInput extends InstanceKey {
 export type EndpointInput = Pick<Endpoint, 'port'> & { readonly [Name in keyof Endpoint]?: Endpoint[Name] | undefined };
 
 /**
- * What `register` takes: the service, and an endpoint with its port, are enough. The member chooses the rest: the
- * address is the caller's, unless the two share a machine that others reach, and the id is address:port.
+ * The input of `register`. Only the service and an endpoint's port are required. The address defaults to the caller's,
+ * unless caller and member share a machine that others can reach. The id defaults to address:port.
  */
 export interface Registration extends Omit<InstanceInput, 'id' | 'endpoints'> {
   readonly id?: string | undefined;
@@ -73,7 +73,7 @@ export interface Registration extends Omit<InstanceInput, 'id' | 'endpoints'> {
   readonly endpoints: readonly EndpointInput[];
 }
 
-/** What a session takes. It cannot choose an id and an address, as members do for `register`. */
+/** An instance for a session. Unlike in `register`, the id and address are required. */
 export interface SessionInstance extends Omit<InstanceInput, 'endpoints'> {
   /** 1 to 16. Default of `name`: `main`, and of `protocol`: `tcp`. */
   readonly endpoints: readonly (Pick<Endpoint, 'address'> & EndpointInput)[];
@@ -94,13 +94,13 @@ export interface Instance {
   readonly status: InstanceStatus;
   /** As registered. */
   readonly check?: HealthCheck;
-  /** The same. */
+  /** Additional checks, as registered. */
   readonly moreChecks?: readonly HealthCheck[];
   /** Only for Consul's interface, as JSON. */
   readonly consul?: string;
   /** Its own status is `up`, its check does not fail, and no operator has drained it. */
   readonly callable: boolean;
-  /** What the members and operators say of it. Absent: nothing speaks against a call. */
+  /** Its failing check or drain; absent if there is neither. */
   readonly condition?: InstanceCondition;
   /** Its part in the route of its service. Absent: the service has no route. */
   readonly route?: RouteMark;
@@ -119,7 +119,7 @@ export interface Instance {
 
 export type Consistency = 'linearizable' | 'stale';
 
-/** How current an answer is, and which member gave it. */
+/** A response's freshness, and the member that sent it. */
 export interface Header {
   readonly revision: number;
   /** Id of the member that answered. */
@@ -127,7 +127,7 @@ export interface Header {
   /** The cluster that the revision belongs to. A new cluster at the same addresses has another id. */
   readonly clusterId: string;
   readonly consistency: Consistency;
-  /** How old the answer may be; 0 for linearizable ones. */
+  /** The maximum staleness of the response; 0 if linearizable. */
   readonly ageMs: number;
 }
 
@@ -143,7 +143,7 @@ export interface RegisterOptions extends CallOptions {
   readonly ifIncarnation?: number | undefined;
 }
 
-/** The same, with defaults for a part of the instance. */
+/** Like RegisterOptions, but the instance's id and endpoint details are optional. */
 export interface RegistrationOptions extends Omit<RegisterOptions, 'instance'> {
   readonly instance: Registration;
 }
@@ -290,13 +290,13 @@ export interface InstanceFilter {
   readonly statuses?: readonly Exclude<InstanceStatus, 'unrecognised'>[] | undefined;
   /** One of these, at most 64; none: any. */
   readonly ids?: readonly string[] | undefined;
-  /** One endpoint has one of each of these three lists, at most 16 each; an empty one: any. */
+  /** A single endpoint must match all three lists, each with at most 16 items. An empty list matches any. */
   readonly addresses?: readonly string[] | undefined;
   readonly ports?: readonly number[] | undefined;
   readonly protocols?: readonly string[] | undefined;
   /**
-   * Only callable instances. Judges each instance alone, so it may leave none; `resolve` then returns those that only a
-   * failing check keeps out.
+   * Only callable instances. Applies per instance, so the result may be empty; `resolve` then returns those excluded
+   * only by a failing check.
    */
   readonly callable?: boolean | undefined;
   /** Leaves out instances that match any of these, for example all canaries. At most 4. */
@@ -311,12 +311,12 @@ export interface DiscoverOptions extends ReadOptions {
   readonly pageSize?: number | undefined;
 }
 
-/** What several pages have in common. */
+/** Fields of a result assembled from several pages. */
 export interface Paged {
-  /** Of the last page. */
+  /** The header of the last page. */
   readonly header: Header;
   readonly firstRevision: number;
-  /** All pages have the same revision. If not, `discoverStream` gives an answer as of one revision. */
+  /** All pages have the same revision. If not, `discoverStream` gives a result as of one revision. */
   readonly exact: boolean;
 }
 
@@ -337,11 +337,11 @@ export interface DiscoverStreamOptions extends CallOptions {
   readonly filter?: InstanceFilter | undefined;
   /** Default `linearizable`. */
   readonly consistency?: Consistency | undefined;
-  /** Time limit for the call with its retries, ms; default: the `callTimeoutMs` of the client. */
+  /** Timeout for the call with its retries, ms; default: the `callTimeoutMs` of the client. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** An answer as of one revision, of any size. */
+/** A result as of one revision, of any size. */
 export interface DiscoveredCut {
   readonly header: Header;
   /** The revision of all instances. A watch with `since` continues after it. */
@@ -386,9 +386,9 @@ export interface WatchOptions extends CallOptions {
   readonly filter?: InstanceFilter | undefined;
   /** Needs `service`: its instances in this other cluster. Each change comes as a reset. */
   readonly cluster?: string | undefined;
-  /** The same for all clusters of the fallback of `service`. The keys of `instances` then begin with the cluster. */
+  /** Like `cluster`, for all fallback clusters of `service`. The keys of `instances` then begin with the cluster. */
   readonly fallback?: boolean | undefined;
-  /** Say that you divide calls as `Instance.route` says: `rollcall route` names watchers that do not. */
+  /** Declares that you split traffic according to `Instance.route`. `rollcall route` lists watchers that do not. */
   readonly obeysRoutes?: boolean | undefined;
   /** Acknowledge what the reader has applied: every batch except the current one. Default true. */
   readonly acks?: boolean | undefined;

@@ -5,7 +5,7 @@ import type { ExpireOptions } from './types.ts';
 const viewsPerPage = 1_000;
 const pageBytesMax = 4 * 1024 * 1024;
 
-/** Ends the leases of these instances as the leader does when their time is over. Rejects if there are none. */
+/** Expires the instances' leases, as the leader does after their TTL. Rejects if there are none. */
 export async function endLeases(replica: MemberReplica, options: ExpireOptions): Promise<void> {
   const { id, namespace = 'default', service } = options;
   const views =
@@ -37,7 +37,7 @@ async function endLease(replica: MemberReplica, leaseId: number): Promise<void> 
       origin: replica.memberId,
       reason: 'lease not renewed in time',
       requestId: '',
-      // Without effect where the lease has begun anew meanwhile: then the next attempt ends it.
+      // Has no effect if the lease's epoch has changed; the next iteration then expires it.
       body: { kind: 'expire-lease', leaseId, epoch: lease.epoch, term },
     });
   }

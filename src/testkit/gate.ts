@@ -3,18 +3,15 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 const host = '127.0.0.1';
 
-/** A connection of a caller, and the one to the member that belongs to it. */
+/** A caller's connection and the matching connection to the member. */
 interface Line {
   readonly caller: Socket;
   readonly member: Socket;
 }
 
-/**
- * The port that callers see. It passes their bytes on to the member, which lives in the same process and so can neither
- * lose its network nor freeze by itself.
- */
+/** A TCP proxy in front of the member. It simulates outages and freezes, which an in-process member cannot have. */
 export class Gate {
-  /** Each side ends by itself, as the other one has. */
+  /** Half-closes are forwarded in each direction. */
   readonly #server = createServer({ noDelay: true, allowHalfOpen: true }, (caller) => this.#accept(caller));
   readonly #lines = new Set<Line>();
   readonly #memberPort: () => number;
@@ -32,7 +29,7 @@ export class Gate {
     return `${host}:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** The port stays taken, so that nobody else can get it: a new connection ends at once. */
+  /** Drops all connections, including new ones. The port stays bound, so that no other process takes it. */
   disconnect(): void {
     this.#isConnected = false;
     for (const { caller, member } of this.#lines) {
@@ -45,7 +42,7 @@ export class Gate {
     this.#isConnected = true;
   }
 
-  /** Passes nothing on. What callers send waits in their connections. */
+  /** Stops forwarding. Data from callers stays buffered in their connections. */
   hold(): void {
     if (this.#isHeld) return;
     this.#isHeld = true;
@@ -77,7 +74,7 @@ export class Gate {
     const line = { caller, member };
     this.#lines.add(line);
     const follow = (one: Socket, other: Socket): void => {
-      // The other side learns of it by the end of its own connection.
+      // The other side sees the error as a closed connection.
       one.on('error', () => undefined);
       one.once('close', () => {
         if (other.destroyed) this.#lines.delete(line);

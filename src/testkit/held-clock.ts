@@ -1,10 +1,10 @@
 import type { Clock, Timer, TimerOptions } from '../base/clock.ts';
 
-/** A clock whose callbacks can be held back, as in a process that is frozen: the time passes, and nothing happens. */
+/** A clock whose callbacks can be suspended while time passes, as in a frozen process. */
 export class HeldClock implements Clock {
   readonly #clock: Clock;
   #isHeld = false;
-  /** What was due meanwhile, in order. */
+  /** Callbacks that became due while suspended, in order. */
   #due: (() => void)[] = [];
 
   constructor(clock: Clock) {

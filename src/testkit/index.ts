@@ -1,11 +1,11 @@
-// What `import ... from 'rollcall/testkit'` gives.
+// The entry point of `rollcall/testkit`.
 import { LocalRegistry } from './local-registry.ts';
 import type { TestRegistry } from './types.ts';
 
 export type { ExpireOptions, TestRegistry } from './types.ts';
 
 /**
- * Starts a registry of one real member in this process, on a free port of 127.0.0.1. Resolves once it takes
+ * Starts a registry of one real member in this process, on a free port of 127.0.0.1. Resolves once it accepts
  * registrations. Its data is in a temporary directory until `stop`.
  */
 export async function startRegistry(): Promise<TestRegistry> {

@@ -11,7 +11,7 @@ import type { ExpireOptions, TestRegistry } from './types.ts';
 
 /** Credentials of open streams may expire. */
 const reviewEveryMs = 1_000;
-/** Its callers are gone by then, so only a slow disk or a busy machine uses this time. After it, `stop` rejects. */
+/** The timeout of `stop`. Callers are already disconnected, so only a slow disk or busy machine needs this long. */
 const stopGraceMs = 30_000;
 
 /** A member in this process, behind a gate. Call `start` once; `stop` also ends a start that has failed. */
@@ -83,7 +83,7 @@ export class LocalRegistry implements TestRegistry {
       onLeading: () => onLeading(),
       onFatal: (error) => {
         this.#failure ??= { error };
-        // It acknowledges nothing any more; callers are to notice.
+        // The member no longer acknowledges anything; make that visible to callers.
         this.#gate.disconnect();
         onFailed(error);
       },

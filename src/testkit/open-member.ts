@@ -21,7 +21,7 @@ const storage = {
   stateBytesMax: 1024 * mib,
 };
 
-/** Nobody reads metrics of it. */
+/** The test member exposes no metrics. */
 const silent: GrpcObserver = {
   callEnded: () => undefined,
   streamsChanged: () => undefined,
@@ -35,15 +35,14 @@ export interface OpenMemberOptions {
   readonly dataDirectory: string;
   /** Where callers reach it. */
   readonly clientAddress: string;
-  /** From now on it leads, and takes writes of every kind. */
+  /** Called once the member is the leader and accepts all kinds of writes. */
   readonly onLeading: () => void;
-  /** It cannot go on. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** A member that forms a cluster alone, with all limits of a real one. Everybody may do everything, as in `dev`. */
+/** Opens a single-member cluster with production limits. All requests are allowed, as in `dev`. */
 export function openMember({ onLeading, onFatal, ...options }: OpenMemberOptions): Promise<Member> {
-  // Nobody else connects to it, so the port that it gets need not be known before.
+  // No peer connects, so the port need not be known in advance.
   const peer = { host, port: 0 };
   const peerAddress = `${host}:${peer.port}`;
   return Member.open({

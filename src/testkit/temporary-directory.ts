@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 const options = { recursive: true, force: true, maxRetries: 10 };
 
-/** Those that nobody has removed yet: a runner of tests may end the process before they have stopped everything. */
+/** Directories to remove on exit: a test runner may end the process before all registries are stopped. */
 const left = new Set<string>();
 process.once('exit', () => {
   for (const path of left) rmSync(path, options);

@@ -1,4 +1,4 @@
-/** Whose leases are to end. */
+/** Selects the instances whose leases expire. */
 export interface ExpireOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
@@ -16,13 +16,13 @@ export interface TestRegistry {
    * instances on such a lease leave. Resolves once they have left; rejects if no such instance has a lease.
    */
   expire(options: ExpireOptions): Promise<void>;
-  /** Breaks all connections and accepts no new ones, as in an outage. Leases go on to run. */
+  /** Breaks all connections and accepts no new ones, as in an outage. Leases can still expire. */
   disconnect(): void;
   /** Ends `disconnect`. */
   reconnect(): void;
-  /** Answers nothing from now on, like a frozen process: connections stay open, and no lease runs. */
+  /** Stops responding, like a frozen process: connections stay open, and no lease expires. */
   pause(): void;
-  /** Ends `pause`: what was asked meanwhile is answered. */
+  /** Ends `pause`, and handles the requests received during it. */
   resume(): void;
   /** Breaks all connections, frees the port and removes the data. Rejects if the registry has failed. */
   stop(): Promise<void>;

@@ -20,13 +20,13 @@ import type { CallKind } from '../calls/unary-calls.ts';
 
 const v1 = rollcall.v1;
 
-/** As rollcall.v1.Verb and rollcall.v1.Enforcement number them, from 1. */
+/** In the order of the enums rollcall.v1.Verb and rollcall.v1.Enforcement, starting at 1. */
 const verbs: readonly Verb[] = ['read', 'register', 'configure', 'operate', 'admin'];
 const enforcements: readonly Enforcement[] = ['off', 'trial', 'on'];
 
 /**
- * Who may do what. Each call except `whoAmI` is for administrators, and rejects with PERMISSION_DENIED for others.
- * Repeating a finished change is not an error.
+ * Manages roles and tokens. All calls except `whoAmI` need the admin permission, and otherwise reject with
+ * PERMISSION_DENIED. Repeating a finished change is not an error.
  */
 export class AccessOrders {
   readonly #send: SendOrder;
@@ -38,7 +38,7 @@ export class AccessOrders {
     this.#random = random;
   }
 
-  /** Who you are to the members, and whether you have a right. */
+  /** Returns your identity, and optionally checks one permission. */
   async whoAmI(options: WhoAmIOptions = {}): Promise<WhoAmI> {
     checkArguments.whoAmI('', options);
     const { can } = options;
@@ -54,7 +54,7 @@ export class AccessOrders {
     return { roles: roles.map(fromRole), enforcement: enforcementOf(enforcement) };
   }
 
-  /** Creates or replaces a role. Resolves with whether it was different. */
+  /** Creates or replaces a role. Resolves to whether anything changed. */
   async putRole(role: Role, options: CallOptions = {}): Promise<boolean> {
     checkArguments.role('role', role);
     checkArguments.callOptions('', options);
@@ -81,7 +81,7 @@ export class AccessOrders {
     });
   }
 
-  /** Takes your token, or makes a random one. The cluster gets its hash only, so a repeat is no second token. */
+  /** Registers the given token or a random one. Only its hash is sent, and a retry creates no second token. */
   async createToken(options: CreateTokenOptions): Promise<CreatedToken> {
     checkArguments.createToken('', options);
     const { name, renew = false, ttlMs = 0 } = options;
@@ -110,7 +110,7 @@ export class AccessOrders {
     return (await this.#send('revokeToken', request, kindOf(true, options))).existed;
   }
 
-  /** Resolves with whether it was different. */
+  /** Sets the enforcement mode. Resolves to whether it changed. */
   async enforce(enforcement: Exclude<Enforcement, 'unrecognised'>, options: CallOptions = {}): Promise<boolean> {
     checkArguments.enforcement('enforcement', enforcement);
     checkArguments.callOptions('', options);

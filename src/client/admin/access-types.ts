@@ -3,17 +3,17 @@ import type { CallOptions, Header, Instance, WholeKey, ReadOptions, RemovalCause
 /** What a rule allows; `admin` includes the others. */
 export type Verb = 'read' | 'register' | 'configure' | 'operate' | 'admin';
 
-/** `trial`: everybody may do everything, and members log what they would refuse. */
+/** `trial`: all requests are allowed, and members log those that they would deny. */
 export type Enforcement = 'off' | 'trial' | 'on' | 'unrecognised';
 
-/** What the verbs are about: one of `service`, `key` and `lock`. */
+/** Grants verbs on one kind of resource: `service`, `key` or `lock`. */
 export interface Rule {
   readonly verbs: readonly Verb[];
-  /** `namespace/service`, or the beginning of such names and `*`. Without `/`, the namespace is `default`. */
+  /** `namespace/service`, or a prefix followed by `*`. Without `/`, the namespace is `default`. */
   readonly service?: string;
-  /** `namespace/key`, or the beginning of such names and `*`. `*` alone: all keys. */
+  /** `namespace/key`, or a prefix followed by `*`. `*` alone matches all keys. */
   readonly key?: string;
-  /** The same for locks. */
+  /** A lock name pattern, with the same syntax as `key`. */
   readonly lock?: string;
 }
 
@@ -31,7 +31,7 @@ export interface Roles {
 
 export interface Token {
   readonly name: string;
-  /** Tells the tokens of a name apart. Empty: the member has an older version. */
+  /** Distinguishes tokens with the same name. Empty if the member is too old to report it. */
   readonly id: string;
   /** Unix ms; 0: never. */
   readonly expiresMs: number;
@@ -44,21 +44,21 @@ export interface CreateTokenOptions extends CallOptions {
   readonly name: string;
   /** Default 0: valid until it is revoked. */
   readonly ttlMs?: number | undefined;
-  /** Default false. True: the name has a token, and gets a further one. Both stand for the same identity. */
+  /** Adds another token to an existing name; both have the same identity. Default false. */
   readonly renew?: boolean | undefined;
-  /** A token that programs have already: 32 to 1,024 visible characters of ASCII. Default: a new random one. */
+  /** An existing token to import: 32 to 1,024 visible ASCII characters. Default: a new random one. */
   readonly token?: string | undefined;
 }
 
 export interface CreatedToken {
-  /** Nobody stores it: keep it now. */
+  /** Save it now: the cluster does not store it. */
   readonly token: string;
   /** Unix ms; 0: never. */
   readonly expiresMs: number;
 }
 
 export interface WhoAmIOptions extends CallOptions {
-  /** The right that you ask for. */
+  /** The permission to check. */
   readonly can?: ({ readonly verb: Verb } & Omit<Rule, 'verbs'>) | undefined;
 }
 
@@ -69,17 +69,17 @@ export interface WhoAmI {
   readonly enforcement: Enforcement;
   /** Whether the rules allow `can`, enforced or not. */
   readonly allowed: boolean;
-  /** Why a credential that was sent does not count; '': it does. */
+  /** Why the credential was rejected; '' if it was not. */
   readonly problem: string;
 }
 
 export interface HistoryOptions extends ReadOptions {
   readonly service: string;
-  /** Only of this instance. */
+  /** Only changes to this instance. */
   readonly id?: string | undefined;
-  /** At most so many, the latest. Default and maximum 1,000. */
+  /** The number of most recent changes to return. Default and maximum 1,000. */
   readonly limit?: number | undefined;
-  /** Only changes before this revision, or `nextBeforeRevision` of the last answer. */
+  /** Only changes before this revision, or `nextBeforeRevision` of the last response. */
   readonly beforeRevision?: number | undefined;
 }
 
@@ -89,7 +89,7 @@ export interface Change {
   readonly kind: 'registered' | 'updated' | 'removed' | 'unrecognised';
   readonly key: WholeKey;
   readonly incarnation: number;
-  /** The instance since then; undefined if it was removed. */
+  /** The instance after the change; undefined if it was removed. */
   readonly instance: Instance | undefined;
   /** `unspecified`, unless it was removed. */
   readonly cause: RemovalCause;
@@ -104,6 +104,6 @@ export interface History {
   readonly header: Header;
   /** The latest first. */
   readonly changes: readonly Change[];
-  /** For the changes before these. Higher than any revision if these end within one; 0: nobody remembers any. */
+  /** The cursor for older changes. Exceeds all revisions if the page ends inside a revision; 0: none are retained. */
   readonly nextBeforeRevision: number;
 }

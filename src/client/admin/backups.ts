@@ -34,7 +34,7 @@ export class Backups {
     this.#closed.abort();
   }
 
-  /** Asks one member after the other until one begins. What has begun is not repeated: the caller has a part of it. */
+  /** Tries each member until one starts sending. No retry after that, since the caller already has partial data. */
   async *read(options: BackupOptions): AsyncGenerator<BackupPart, void, undefined> {
     checkArguments.backup('', options);
     const ended = AbortSignal.any([this.#closed.signal, ...(options.signal === undefined ? [] : [options.signal])]);
@@ -52,7 +52,7 @@ export class Backups {
         }
         return;
       } catch (error) {
-        this.#assertGoesOn(options);
+        this.#throwIfAborted(options);
         if (hasBegun || !(error instanceof ClientError) || !(error.retryable || error.isForeign)) throw error;
         useless.add(error, member.address);
         if (useless.areAll) throw useless.explain(error);
@@ -65,18 +65,18 @@ export class Backups {
         if (elapsedMs + pauseMs >= callTimeoutMs) throw told ?? error;
         onRetry?.(told ?? error, elapsedMs);
         await pause(clock, pauseMs, ended);
-        this.#assertGoesOn(options);
+        this.#throwIfAborted(options);
       }
     }
   }
 
-  #assertGoesOn({ signal }: CallOptions): void {
+  #throwIfAborted({ signal }: CallOptions): void {
     if (this.#closed.signal.aborted) throw ClientError.closed('the client');
     if (signal?.aborted === true) throw ClientError.cancelled(signal);
   }
 }
 
-/** One stream. The member makes the next part once this one was taken. */
+/** Reads one backup stream. The member produces the next part only after the previous one is consumed. */
 async function* partsOf(
   member: PooledMember,
   stale: boolean,
@@ -101,7 +101,7 @@ async function* partsOf(
     wake();
   });
   stream.on('error', (error: ServiceError) => end(ClientError.ofCall(error, address)));
-  // A good status may come before the last parts, and the end of the parts before a bad status.
+  // An OK status may arrive before the last parts, and the end of the data before an error status.
   let isRead = false;
   let isGood = false;
   stream.on('end', () => {
@@ -135,7 +135,7 @@ async function* partsOf(
     }
   } finally {
     ended.removeEventListener('abort', cancel);
-    // No part of it is of use any more, nor what it still says.
+    // Discard the rest of the stream.
     stream.cancel();
   }
 }

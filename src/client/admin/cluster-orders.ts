@@ -33,7 +33,7 @@ export class ClusterOrders {
     this.#backup = backup;
   }
 
-  /** According to the log of the member that answers. Works without a leader. */
+  /** Returns the membership in the responding member's log. Works without a leader. */
   async members(options: CallOptions = {}): Promise<Membership> {
     checkArguments.callOptions('', options);
     return fromMembership(await this.#send('listMembers', {}, withSignal(read, options)));
@@ -55,7 +55,7 @@ export class ClusterOrders {
     return fromMembership(await this.#send('promoteMember', request, withSignal(change, options)));
   }
 
-  /** Removes a member for good. */
+  /** Removes a member permanently. */
   async removeMember(options: ChangeMemberOptions): Promise<Membership> {
     checkArguments.changeMember('', options);
     const { memberId, force = false, reason = '' } = options;
@@ -80,7 +80,7 @@ export class ClusterOrders {
 
   /**
    * Reads a backup with everything acknowledged before the call. The member waits for a slow reader, but not for one
-   * that takes nothing for 30 seconds. A backup is complete only if the last part came without an error.
+   * that reads nothing for 30 seconds. A backup is complete only if the last part came without an error.
    */
   backup(options: BackupOptions = {}): AsyncGenerator<BackupPart, void, undefined> {
     return this.#backup(options);

@@ -14,7 +14,7 @@ export interface MemberReport {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly lastIndex: number;
-  /** Of the last entry; 0: none, or a version that does not report it. */
+  /** The term of the last log entry; 0 if there is none or the member is too old to report it. */
   readonly lastTerm: number;
   readonly durableIndex: number;
   readonly flushedIndex: number;
@@ -32,10 +32,10 @@ export interface MemberReport {
   readonly watches: number;
   readonly sessionStreams: number;
   readonly configKeys: number;
-  /** With former versions. */
+  /** Includes previous versions. */
   readonly configBytes: number;
   readonly diskFreeBytes: number;
-  /** It leads, and refuses writes that need room: too few members have it on their disks. */
+  /** This leader rejects writes that need disk space, because too few members have enough. */
   readonly writesLimited: boolean;
   /** Voters that have not joined since the cluster was restored or recovered on this member. */
   readonly awaitedMembers: readonly string[];
@@ -45,7 +45,7 @@ export interface MemberReport {
   readonly backupError: string;
   readonly logBytes: number;
   readonly waitingFor: string;
-  /** 0: forming, or a version that does not report it. */
+  /** 0 during bootstrap, or if the member is too old to report it. */
   readonly featureLevel: number;
   readonly featureLevelMax: number;
   /** Unix ms; 0: the member has no certificate. */
@@ -85,7 +85,7 @@ export interface ClusterMember {
 
 /** A part of a backup. Joined, the `data` of all parts is a file as `rollcall snapshot save` writes it. */
 export interface BackupPart {
-  /** About how long the file gets; 0 in all parts but the first. */
+  /** The estimated file size; 0 in all parts but the first. */
   readonly expectedBytes: number;
   readonly data: Uint8Array;
 }
@@ -102,7 +102,7 @@ export interface AddMemberOptions extends CallOptions {
 
 export interface ChangeMemberOptions extends CallOptions {
   readonly memberId: string;
-  /** Make the change even if it may cost the majority. Default false. */
+  /** Make the change even if it risks losing quorum. Default false. */
   readonly force?: boolean | undefined;
   /** Why you make the change; at most 256 bytes. */
   readonly reason?: string | undefined;

@@ -12,7 +12,7 @@ type Messages = typeof rollcall.v1;
 export type RequestOf<M extends MethodName> = Parameters<Messages[`${Capitalize<M>}Request`]['encode']>[0];
 export type AnswerOf<M extends MethodName> = ReturnType<Messages[`${Capitalize<M>}Response`]['decode']>;
 
-/** Sends one call, with retries as its kind has them; rejects with ClientError. */
+/** Sends one request, retrying as `kind` allows. Rejects with ClientError. */
 export type SendOrder = <M extends MethodName>(
   method: M,
   request: RequestOf<M>,
@@ -31,7 +31,7 @@ interface Codecs {
 
 const codecs = new Map<MethodName, Codecs>();
 
-/** Looked up once for each method: their classes are made when they are first used. */
+/** Cached per method; the message classes are created lazily. */
 function codecsOf(method: MethodName): Codecs {
   const known = codecs.get(method);
   if (known !== undefined) return known;
@@ -46,7 +46,7 @@ export function requestBytes<M extends MethodName>(method: M, request: RequestOf
   return asBuffer(codecsOf(method).request.encode(request).finish());
 }
 
-/** The answer in these bytes; BAD_ANSWER if they hold another message. */
+/** Decodes a method's response. Throws BAD_ANSWER if it is malformed. */
 export function answerIn<M extends MethodName>(
   method: M,
   bytes: Uint8Array,
@@ -57,7 +57,7 @@ export function answerIn<M extends MethodName>(
   return decoded(bytes, decode, from, mayHaveApplied);
 }
 
-/** The message in these bytes; BAD_ANSWER if they hold another one. */
+/** Decodes a message. Throws BAD_ANSWER if it is malformed. */
 export function decoded<A>(bytes: Uint8Array, decode: Decode<A>, from: string, mayHaveApplied = false): A {
   try {
     return decode(bytes);
@@ -66,7 +66,7 @@ export function decoded<A>(bytes: Uint8Array, decode: Decode<A>, from: string, m
   }
 }
 
-/** What a part of an answer says, in the order of its proto file, with the defaults of what it leaves out. */
+/** Returns a nested message's fields in proto order, with defaults for missing ones. */
 export function fieldsOf<M extends object>(
   type: { readonly prototype: M },
   part: { readonly [Name in keyof M]?: M[Name] | null } | null | undefined,

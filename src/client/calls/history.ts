@@ -5,7 +5,7 @@ import { causeOf, defaultNamespace, fromHeader, fromKey, fromView, toConsistency
 import { withWholeNumbers } from '../input-checks.ts';
 import { fieldsOf, type SendOrder } from './answers.ts';
 
-/** As rollcall.v1.ChangeKind numbers them, from 1. */
+/** In the order of the enum rollcall.v1.ChangeKind, starting at 1. */
 const kinds: readonly Change['kind'][] = ['registered', 'updated', 'removed'];
 
 /** The last changes of a service, with who made each, from where and why. */

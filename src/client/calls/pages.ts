@@ -10,7 +10,7 @@ export interface PagePosition {
   readonly minRevision: number;
 }
 
-/** What every page has. */
+/** Fields common to all paged responses. */
 export interface PageAnswer {
   readonly header?: rollcall.v1.ResponseHeader.$Properties | null;
   readonly nextPageToken: string;
@@ -29,7 +29,7 @@ export async function gatherPages(
   while (answer.nextPageToken !== '') {
     const { nextPageToken: pageToken } = answer;
     if (seen.has(pageToken) || seen.size >= clientLimits.pagesMax) {
-      throw ClientError.badAnswer(header.member, `pages without an end: more than ${seen.size + 1}`);
+      throw ClientError.badAnswer(header.member, `endless pagination: more than ${seen.size + 1} pages`);
     }
     seen.add(pageToken);
     answer = await ask({ pageToken, minRevision: Math.max(minRevision, firstRevision) });

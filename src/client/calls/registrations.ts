@@ -4,7 +4,7 @@ import { toBatchItem, toKey, toLifetime, toSpec, toStatus } from '../convert.ts'
 import type * as types from '../types.ts';
 import type { RepeatableWrites } from './repeatable-writes.ts';
 
-// The writes of rollcall.v1.Registry about instances.
+// The rollcall.v1.Registry methods that modify instances.
 
 export async function registerInstance(
   writes: RepeatableWrites,

@@ -8,7 +8,7 @@ const requestIdBytes = 12;
 
 type Write = { [M in MethodName]: 'requestId' extends keyof RequestOf<M> ? M : never }[MethodName];
 
-/** Sends writes that may be repeated until the deadline: members recognise each by its request id. */
+/** Sends writes that are safe to retry until the deadline: members deduplicate them by request id. */
 export class RepeatableWrites {
   /** The cluster of the last write; '' before the first. */
   clusterId = '';

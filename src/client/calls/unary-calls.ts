@@ -42,7 +42,7 @@ const notApplied: ReadonlySet<string> = new Set([
   'CHANGE_UNDER_WAY',
 ]);
 
-/** The next answer of a member may take this many times as long as its last refusal. */
+/** Assume that a member's next response takes up to this many times as long as its last rejection. */
 const answerTimeSlack = 1.25;
 
 /** The state of one call between its attempts. */
@@ -53,7 +53,7 @@ interface Progress {
   attempts: number;
   /** For a write: the error of the last attempt that may have applied it. */
   unknown: ClientError | undefined;
-  /** How long each member took to say that it had not taken the write, ms. */
+  /** How long each member took to reject the write, ms. */
   readonly refusedAfterMs: Map<string, number>;
   readonly useless: UselessAddresses;
   /** The most informative error so far, for the caller if the time runs out. */
@@ -76,7 +76,7 @@ export class UnaryCalls {
     this.#options = options;
   }
 
-  /** Resolves with the answer's bytes; rejects with ClientError, at the latest when the call's time is over. */
+  /** Resolves to the encoded response, or rejects with ClientError no later than the deadline. */
   async run(method: MethodName, request: Buffer, kind: CallKind, span?: CallSpan): Promise<Buffer> {
     this.#assertMayCall(kind.signal);
     const { clock, callTimeoutMs, failFast, pool } = this.#options;
@@ -100,7 +100,7 @@ export class UnaryCalls {
     }
   }
 
-  /** One attempt at one member, which need not be of the pool. */
+  /** Makes a single attempt on one member, which need not be in the pool. */
   async once(
     member: PooledMember,
     method: MethodName,
@@ -155,10 +155,10 @@ export class UnaryCalls {
         if (kind.write && notApplied.has(thrown.reason)) {
           progress.refusedAfterMs.set(member.address, clock.monotonicMs() - beganMs);
         } else if (kind.write && thrown.retryable) {
-          // The deadline cuts the last attempt short; that must not hide what a member has said.
+          // The deadline cuts the last attempt short; that timeout must not mask a member's error.
           if (progress.unknown === undefined || tellsMore(thrown, progress.unknown)) progress.unknown = thrown;
         }
-        this.#assertGoesOn(kind, progress);
+        this.#throwIfAborted(kind, progress);
         progress.useless.add(thrown, member.address);
         if (!thrown.retryable && !thrown.isForeign) throw thrown;
         if (kind.repeatsUnknown === false && !thrown.isForeign && !notApplied.has(thrown.reason))
@@ -169,7 +169,7 @@ export class UnaryCalls {
     }
   }
 
-  #assertGoesOn({ signal }: CallKind, progress: Progress): void {
+  #throwIfAborted({ signal }: CallKind, progress: Progress): void {
     if (this.#closed) throw this.#final(ClientError.closed('the client'), progress);
     if (signal?.aborted === true) throw this.#final(ClientError.cancelled(signal), progress);
   }
@@ -183,17 +183,17 @@ export class UnaryCalls {
       if (progress.unknown !== undefined) throw this.#final(error, progress);
       throw progress.told?.isForeign === true ? progress.told : this.#hopeless(progress.useless.explain(error));
     }
-    // Members that were not asked yet are asked at once, unless an error asked for a pause on behalf of all.
+    // Try the remaining members immediately, unless the error requested a cluster-wide backoff.
     const rounds = Math.floor(progress.attempts / pool.size);
     const isNewRound = progress.attempts % pool.size === 0;
     const isAskedFor = error.retryAfterMs !== undefined && !error.isOfOneMember;
     const pauseMs = isNewRound || isAskedFor ? backoffMs(rounds, error.retryAfterMs, random) : 0;
     if (pauseMs >= leftMs) throw this.#final(progress.told ?? error, progress);
     onRetry?.(progress.told ?? error, clock.monotonicMs() - progress.startMs);
-    // It may have closed the client, or aborted the call.
-    this.#assertGoesOn(kind, progress);
+    // The callback may have closed the client or aborted the call.
+    this.#throwIfAborted(kind, progress);
     if (pauseMs > 0) await this.#pause(pauseMs, kind.signal);
-    this.#assertGoesOn(kind, progress);
+    this.#throwIfAborted(kind, progress);
   }
 
   #hopeless(told: ClientError): ClientError {

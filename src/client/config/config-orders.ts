@@ -18,7 +18,7 @@ import type { ReadOptions } from '../types.ts';
 
 const requestIdBytes = 12;
 
-/** Settings of services: keys with their values and last versions. */
+/** The configuration store: keys with their values and recent versions. */
 export class ConfigOrders {
   readonly #send: SendOrder;
   readonly #random: Random;
@@ -66,7 +66,7 @@ export class ConfigOrders {
       if (answer.entries.length === 0) break;
       minRevision = Math.max(minRevision, header.revision);
     }
-    throw ClientError.badAnswer('a member', 'pages without an end');
+    throw ClientError.badAnswer('a member', 'endless pagination');
   }
 
   /** Creates a key, or gives it a new value. */
@@ -96,7 +96,7 @@ export class ConfigOrders {
     return { header: fromHeader(header), existed };
   }
 
-  /** Compares versions, and then makes one or the other list of changes, all at one revision. */
+  /** Compares versions, then applies either `then` or `otherwise` at a single revision. */
   async txn(options: types.TxnConfigOptions): Promise<types.ConfigTxnDone> {
     checkArguments.txnConfig('', options);
     const { compare = {}, otherwise = [], signal, then = [] } = options;
@@ -122,13 +122,13 @@ export class ConfigOrders {
     for (let page = 0; page < clientLimits.pagesMax; page++) {
       const answer = await this.#send('configHistory', { ...query, beforeVersion }, { write: false, signal });
       const found = answer.entries.map(fromEntry);
-      // A member of the version before always begins with the newest one.
+      // An older member ignores `beforeVersion` and always starts with the newest version.
       const older = found.filter(({ version }) => beforeVersion === 0 || version < beforeVersion);
       entries.push(...older);
       beforeVersion = older.at(-1)?.version ?? 0;
       if (!answer.more || beforeVersion === 0) return { header: fromHeader(answer.header), entries };
     }
-    throw ClientError.badAnswer('a member', 'pages without an end');
+    throw ClientError.badAnswer('a member', 'endless pagination');
   }
 
   /** Gives a key the value of an earlier version, as a new version. */
@@ -145,8 +145,8 @@ export class ConfigOrders {
   }
 
   /**
-   * All keys that begin with a prefix, and then each change. If a member is lost, the watch goes on at another one,
-   * without a gap or a repeat. Ending the loop ends the watch.
+   * Yields all keys with a prefix, then each change. If a member fails, the watch resumes on another without gaps or
+   * duplicates. Ending the loop ends the watch.
    */
   watch(options: types.WatchConfigOptions = {}): AsyncIterableIterator<types.ConfigChange> {
     checkArguments.watchConfig('', options);
@@ -154,8 +154,8 @@ export class ConfigOrders {
   }
 
   /**
-   * Keeps the keys of a prefix in memory, as `parse` makes them. Resolves when they are there; rejects if `parse`
-   * throws, or if the caller may not read them.
+   * Keeps the keys with a prefix in memory, converted by `parse`. Resolves after the initial load; rejects if `parse`
+   * throws or the caller lacks read permission.
    */
   async view<T>(options: types.ViewConfigOptions<T>): Promise<ConfigView<T>> {
     checkArguments.viewConfig('', options);
@@ -169,9 +169,9 @@ export class ConfigOrders {
   }
 
   /**
-   * Checks values by the schemas of their keys, as every change does, and writes nothing.
+   * Validates values against their keys' schemas, as every write does, without writing them.
    *
-   * @throws ClientError INVALID_FIELD with each value that does not fit.
+   * @throws ClientError INVALID_FIELD listing each invalid value.
    */
   async check(
     values: Readonly<Record<string, string | Uint8Array>>,

@@ -2,12 +2,12 @@ import { hash } from 'node:crypto';
 import type { ConfigEntry } from './config-types.ts';
 import { releasedKeyOf } from './next-key.ts';
 
-// A gradual release. The key `web/timeout/.next` holds the next value of `web/timeout`, and its `flags` the share of
-// the instances that get it, in percent. Members know nothing of it.
+// Gradual releases are implemented in the client only. The key `web/timeout/.next` holds the next value of
+// `web/timeout`, and its `flags` hold the percentage of instances that get it.
 
 /**
- * Whether a release to this share of the instances reaches this one. Who is reached stays so while the share grows. The
- * key does not count: keys that belong together reach the same instances.
+ * Whether a release at this percentage includes the instance. Instances stay included as the percentage grows. The key
+ * is not hashed, so related keys reach the same instances.
  * @internal
  */
 export function isReached(instance: string, percent: number): boolean {

@@ -15,8 +15,8 @@ interface Kept {
 }
 
 /**
- * Checks values before they are written. The key `web/.schema` holds a JSON Schema of an object with the keys that
- * begin with `web/`, without that beginning. Members know nothing of it.
+ * Validates values before they are written; members do not. The key `web/.schema` holds a JSON Schema for an object
+ * whose properties are the keys under `web/`, without that prefix.
  * @internal
  */
 export class ConfigSchemas {
@@ -29,7 +29,7 @@ export class ConfigSchemas {
     this.#clock = clock;
   }
 
-  /** @throws ClientError INVALID_FIELD with each value that a schema refuses. */
+  /** @throws ClientError INVALID_FIELD with each value that a schema rejects. */
   async check(values: readonly NewValue[], options: Reading): Promise<void> {
     const faults = await schemaFaults(values, (key) => this.#schemaAt(key, options));
     if (faults !== undefined) throw ClientError.invalidField('value', faults);

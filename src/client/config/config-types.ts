@@ -15,7 +15,7 @@ export interface ConfigEntry {
   readonly version: number;
   readonly createRevision: number;
   readonly modifyRevision: number;
-  /** Show the value only if somebody asks for it. */
+  /** Hide the value unless the user explicitly requests it. */
   readonly secret: boolean;
   /** Who made the change, from where, when (Unix ms) and why. */
   readonly identity: string;
@@ -24,7 +24,7 @@ export interface ConfigEntry {
   readonly reason: string;
   /** The key was deleted by this version. */
   readonly deleted: boolean;
-  /** Clients of Consul lock with the key. It is no setting, and keeps no former versions. */
+  /** Consul clients use the key as a lock. It is not a setting and has no history. */
   readonly lock?: boolean;
   /** Only with `lock`: whether a session holds the key. */
   readonly held?: boolean;
@@ -44,12 +44,12 @@ export interface ListConfigOptions extends ReadOptions {
 }
 
 export interface ConfigListed {
-  /** Of the last page. */
+  /** The header of the last page. */
   readonly header: Header;
   readonly entries: readonly ConfigEntry[];
 }
 
-/** What every change can say. */
+/** Options common to all writes. */
 export interface ChangeConfigOptions extends CallOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
@@ -62,8 +62,8 @@ export interface CheckConfigOptions extends CallOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
   /**
-   * Whether the keys `.schema` beside and above the written ones count. Default true; a client may know them for up to
-   * 10 s. Other writers, and a rollback, are not checked.
+   * Validate against the `.schema` keys at the same and higher levels. Default true; schemas are cached for up to 10 s.
+   * Other writers and rollbacks are not validated.
    */
   readonly checkSchema?: boolean | undefined;
 }
@@ -72,7 +72,7 @@ export interface PutConfigOptions extends ChangeConfigOptions, CheckConfigOption
   readonly flags?: number | undefined;
   /** Programs show the value only if they are asked to. Default false. */
   readonly secret?: boolean | undefined;
-  /** Only if this is the present version; otherwise CHANGED_MEANWHILE. */
+  /** Only if this is the current version; otherwise CHANGED_MEANWHILE. */
   readonly ifVersion?: number | undefined;
   /** Only if there is no such key; otherwise ALREADY_REGISTERED. */
   readonly ifAbsent?: boolean | undefined;
@@ -80,7 +80,7 @@ export interface PutConfigOptions extends ChangeConfigOptions, CheckConfigOption
 
 export interface ConfigWritten {
   readonly header: Header;
-  /** The present version. */
+  /** The current version. */
   readonly version: number;
   /** False: the key had this value already. */
   readonly changed: boolean;
@@ -109,55 +109,55 @@ export type ConfigOperation =
 export interface TxnConfigOptions extends ChangeConfigOptions, CheckConfigOptions {
   /** The version that each of these keys must have. 0: there must be no such key. */
   readonly compare?: Readonly<Record<string, number>> | undefined;
-  /** If the versions are right. Each key at most once. */
+  /** Applied if all versions match. Each key may appear once. */
   readonly then?: readonly ConfigOperation[] | undefined;
-  /** If they are not. */
+  /** Applied if any version differs. */
   readonly otherwise?: readonly ConfigOperation[] | undefined;
 }
 
 export interface ConfigTxnDone {
   readonly header: Header;
-  /** Whether the versions were right. */
+  /** Whether all versions matched. */
   readonly succeeded: boolean;
-  /** Of the written keys, in the order of the operations. */
+  /** The versions of the written keys, in operation order. */
   readonly versions: readonly number[];
 }
 
 export interface RollbackConfigOptions extends DeleteConfigOptions {
-  /** The version whose value comes back. Default: the one before the present one. */
+  /** The version to restore. Default: the previous one. */
   readonly toVersion?: number | undefined;
 }
 
 export interface WatchConfigOptions extends CallOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
-  /** A key, or the beginning of keys. Default: all. */
+  /** A key or key prefix. Default: all keys. */
   readonly prefix?: string | undefined;
-  /** Called when the connection breaks; the watch goes on at another member. */
+  /** Called when the connection breaks; the watch resumes on another member. */
   readonly onInterrupted?: ((error: ClientError) => void) | undefined;
 }
 
 export interface ViewConfigOptions<T> extends CallOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
-  /** The beginning of the keys. Default: all. */
+  /** The key prefix. Default: all keys. */
   readonly prefix?: string | undefined;
-  /** The id of this instance. Without it, the view leaves out values that only a share of the instances gets. */
+  /** This instance's id. Without it, the view ignores gradual releases. */
   readonly instance?: string | undefined;
-  /** Makes what the program needs from the values, by their keys without the prefix. Throws if they are wrong. */
+  /** Converts the values, keyed without the prefix, to the program's settings. Throws if they are invalid. */
   readonly parse: (values: Readonly<Record<string, string>>) => T;
-  /** Called if `parse` throws after a change, or the watch has ended for good: the last values stay. */
+  /** Called if `parse` throws after a change, or the watch fails permanently. The last values are kept. */
   readonly onFailed?: ((error: Error) => void) | undefined;
 }
 
-/** Each change of the keys, after all that are there at first. */
+/** One step of a watch: first the initial keys, then each change. */
 export interface ConfigChange {
   readonly header: Header;
   readonly revision: number;
   /** All keys as of `revision`, by their names. The watch keeps this map, and changes it before the next change. */
   readonly entries: ReadonlyMap<string, ConfigEntry>;
-  /** The member could not tell every step since the previous change: each key is in `changed` at most once. */
+  /** The member could not replay every change since the last step; each key is in `changed` at most once. */
   readonly isReset: boolean;
-  /** Those that differ from the previous change; deleted ones have `deleted`. */
+  /** The entries that differ from the previous step; deleted ones have `deleted` set. */
   readonly changed: readonly ConfigEntry[];
 }

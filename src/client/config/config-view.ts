@@ -7,12 +7,11 @@ import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-type
 
 type Listener<T> = (present: T, before: T) => void;
 
-/** Opens the watch behind a view; the function is told the age of each answer. */
+/** Opens a view's watch. `onHeard` receives the age of each response. */
 type Follow = (onHeard: (ageMs: number) => void) => AsyncIterable<ConfigChange>;
 
 /**
- * The keys of a prefix in memory, as the program wants them. While no member can be reached, they stay the same and
- * `ageMs` grows.
+ * The parsed keys under a prefix, cached in memory. While no member is reachable, they stay the same and `ageMs` grows.
  */
 export class ConfigView<T> {
   readonly #clock: Clock;
@@ -21,10 +20,10 @@ export class ConfigView<T> {
   readonly #ended = new AbortController();
   #settle: { readonly resolve: (view: ConfigView<T>) => void; readonly reject: (error: Error) => void } | undefined;
   #present: { readonly value: T } | undefined;
-  /** The last answer, and the last one that the values are of. */
+  /** The time of the last response, and of the last one that the values reflect. */
   #heardMs = 0;
   #asOfMs = 0;
-  /** `parse` has refused the last change. */
+  /** `parse` rejected the last change. */
   #isBehind = false;
 
   /** @internal */
@@ -49,18 +48,18 @@ export class ConfigView<T> {
     });
   }
 
-  /** The present values. */
+  /** The current values. */
   get(): T {
     if (this.#present === undefined) throw ClientError.closed('the view');
     return this.#present.value;
   }
 
-  /** How old the values may be, ms: the time since a member confirmed them, and the age of that answer. */
+  /** How old the values may be, ms: the time since a member confirmed them, plus the age of that response. */
   get ageMs(): number {
     return this.#clock.monotonicMs() - this.#asOfMs;
   }
 
-  /** Calls the function after each change of the values. Returns how to stop that. */
+  /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: Listener<T>): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -118,7 +117,7 @@ export class ConfigView<T> {
     return parse(Object.fromEntries(settings.map(([key, { text }]) => [key.slice(prefix.length), text])));
   }
 
-  /** The last good values stay. Without any, there is no view. */
+  /** Keeps the last valid values. If there are none, opening the view fails. */
   #failed(error: Error): void {
     if (this.#settle === undefined) {
       this.#options.onFailed?.(error);

@@ -27,7 +27,7 @@ export function watchedKeys({
 }
 
 /**
- * The watches of keys of one client. Unused here, but released: programs may import it.
+ * A client's key watches. Unused here, but a released export.
  * @internal
  */
 export class ConfigWatches {

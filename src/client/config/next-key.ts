@@ -7,7 +7,7 @@ export function nextKeyOf(key: string): string {
 }
 
 /**
- * Of `web/timeout/.next`: `web/timeout`. Undefined: it is a key like any other.
+ * Maps `web/timeout/.next` to `web/timeout`. Returns undefined for an ordinary key.
  * @internal
  */
 export function releasedKeyOf(key: string): string | undefined {

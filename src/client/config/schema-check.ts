@@ -4,11 +4,11 @@ import { releasedKeyOf } from './next-key.ts';
 // The web UI checks by the same rules, so nothing here needs Node.js or gRPC.
 
 const schemaLimits = {
-  /** Schemas that one change reads at once. */
+  /** Concurrent schema reads per write. */
   readsMax: 64,
-  /** Groups of a key that may have a schema, from the first one on. */
+  /** How many leading path segments of a key may have a schema. */
   depthMax: 8,
-  /** Faults that an error names. */
+  /** Violations listed in one error. */
   faultsMax: 20,
 } as const;
 
@@ -21,7 +21,7 @@ export interface NewValue {
 }
 
 /**
- * What schemas say against these values; undefined: nothing.
+ * Describes the schema violations in these values; undefined if there are none.
  *
  * @param schemaAt Reads a key with a schema; undefined: there is none.
  * @internal
@@ -33,7 +33,7 @@ export async function schemaFaults(
   const faults: string[] = [];
   const below = new Map<string, NewValue[]>();
   for (const { key, value: bytes } of values) {
-    // The next value of a key must fit as well.
+    // A gradual release's next value must be valid too.
     const value = { key: releasedKeyOf(key) ?? key, value: bytes };
     if (isSchemaKey(value.key)) faults.push(...(await faultsOfSchema(value)));
     else {
@@ -45,7 +45,7 @@ export async function schemaFaults(
     }
   }
   const groups = [...below];
-  // Some at a time: a large import has thousands of groups.
+  // Limit concurrency: a large import has thousands of prefixes.
   for (let from = 0; from < groups.length; from += schemaLimits.readsMax) {
     await Promise.all(
       groups.slice(from, from + schemaLimits.readsMax).map(async ([prefix, written]) => {
@@ -61,8 +61,8 @@ export async function schemaFaults(
 }
 
 /**
- * Undefined also if the member refuses to tell: who may write a key need not be allowed to read others, and a wrong key
- * is refused when it is written.
+ * Also returns undefined if the member rejects the read: a writer may lack permission to read other keys, and an
+ * invalid key is rejected when it is written.
  * @internal
  */
 export async function readSchema(read: () => Promise<Uint8Array | undefined>): Promise<Uint8Array | undefined> {
@@ -80,7 +80,7 @@ export function isSchemaKey(key: string): boolean {
   return key === schemaName || key.endsWith(`/${schemaName}`);
 }
 
-/** Of `web/db/url`: nothing, `web/` and `web/db/`. */
+/** For `web/db/url`: '', `web/` and `web/db/`. */
 function prefixesOf(key: string): string[] {
   const parts = key.split('/').slice(0, -1).slice(0, schemaLimits.depthMax);
   return ['', ...parts.map((_, i) => `${parts.slice(0, i + 1).join('/')}/`)];
@@ -94,7 +94,7 @@ async function faultsOfSchema({ key, value }: NewValue): Promise<string[]> {
     checkTypes(JSON.parse(text));
     return [];
   } catch (error) {
-    return [`${key} is no JSON Schema: ${(error as Error).message}`];
+    return [`${key} is not a JSON Schema: ${(error as Error).message}`];
   }
 }
 
@@ -120,7 +120,7 @@ interface Library {
   readonly Validator: typeof Validator;
 }
 
-/** Only when there is a schema: most clusters have none. */
+/** Loads the validator lazily: most clusters have no schema. */
 function load(): Promise<Library> {
   return import('@cfworker/json-schema');
 }
@@ -154,9 +154,9 @@ async function faultsOf(written: readonly NewValue[], prefix: string, schema: Ui
     const values = new Map<string, unknown>(texts);
     for (const [name, value] of json) if (isMeantAsJson(asText.get(name), asJson.get(name))) values.set(name, value);
     const faults = validate(Object.fromEntries(values));
-    // Keys are written one by one: what the schema says of the whole object, such as `required`, is not checked.
+    // Keys are written one by one, so constraints on the whole object, such as `required`, are ignored.
     const ofValues = faults.filter(({ instanceLocation }) => values.has(pathOf(instanceLocation)[0] ?? ''));
-    // A value is wrong because something in it is.
+    // Report only the innermost violation, not those of the enclosing values.
     const outer = new Set(ofValues.map(({ instanceLocation: inner }) => inner.slice(0, inner.lastIndexOf('/'))));
     return ofValues
       .filter(({ instanceLocation }) => !outer.has(instanceLocation))
@@ -169,7 +169,7 @@ async function faultsOf(written: readonly NewValue[], prefix: string, schema: Ui
   }
 }
 
-/** For each value the keywords that it breaks, without those that something in it breaks. */
+/** The keywords that each value violates, excluding violations in nested values. */
 function brokenKeywords(faults: readonly OutputUnit[]): ReadonlyMap<string, ReadonlySet<string>> {
   const broken = new Map<string, Set<string>>();
   for (const { instanceLocation, keyword } of faults) {
@@ -179,10 +179,10 @@ function brokenKeywords(faults: readonly OutputUnit[]): ReadonlyMap<string, Read
   return broken;
 }
 
-/** Keywords that can ask for a text. All others, such as `maximum`, ignore values of a type that they do not limit. */
+/** Keywords that can require a string. All others, such as `maximum`, ignore values of other types. */
 const choosingKeywords = ['type', 'enum', 'const', 'not', 'anyOf', 'oneOf', 'if'];
 
-/** Whether a schema means the JSON in a text, and not the text. Most schemas say so by `type`. */
+/** Whether to validate a value as parsed JSON rather than as a string. Usually `type` decides. */
 function isMeantAsJson(asText: ReadonlySet<string> = new Set(), asJson: ReadonlySet<string> = new Set()): boolean {
   if (asText.has('type')) return true;
   if (choosingKeywords.some((keyword) => asJson.has(keyword))) return false;
@@ -208,7 +208,7 @@ function pathOf(location: string): string[] {
 }
 
 function reasonOf({ error, keyword }: OutputUnit): string {
-  if (keyword === 'false') return 'is no key of the schema';
+  if (keyword === 'false') return 'is not allowed by the schema';
   const [, wanted] = keyword === 'type' ? (/Expected (.+)\.$/.exec(error) ?? []) : [];
   return wanted === undefined ? error.replace(/\.$/, '') : `must be of type ${wanted.replaceAll('"', '')}`;
 }

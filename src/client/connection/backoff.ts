@@ -26,7 +26,7 @@ export function reopenPauseMs(failures: number, members: number, error: ClientEr
   return backoffMs(Math.floor(failures / members), error.retryAfterMs, random);
 }
 
-/** Resolves after so many ms, or as soon as the signal is aborted. */
+/** Resolves after `ms`, or as soon as the signal is aborted. */
 export async function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   const over = untilCalled<void>((end) => {
     const timer = clock.setTimer(ms, end);

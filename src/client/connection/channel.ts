@@ -1,6 +1,6 @@
 import type { ServiceError, StatusObject } from '@grpc/grpc-js';
 
-/** A call's answer, as bytes. */
+/** Receives the encoded response. */
 export type AnswerCallback = (error: ServiceError | null, answer?: Buffer) => void;
 
 /** Metadata of one call, such as its trace. */
@@ -19,21 +19,21 @@ export interface ByteStream {
   end(): unknown;
   /** Ends the stream, with the status CANCELLED for this side. */
   cancel(): void;
-  /** Takes no further messages, so that the member waits, until `resume`. */
+  /** Stops reading until `resume`, which applies backpressure to the member. */
   pause(): unknown;
   resume(): unknown;
   on(event: 'data', listener: (message: Buffer) => void): unknown;
   on(event: 'error', listener: (error: ServiceError) => void): unknown;
   on(event: 'status', listener: (status: StatusObject) => void): unknown;
-  /** Every message was taken, and there is no error. */
+  /** All messages were read without an error. */
   on(event: 'end', listener: () => void): unknown;
 }
 
-/** What a client needs from gRPC: calls and streams to one address. The first one connects. */
+/** The gRPC transport to one address. The first call or stream connects. */
 export interface Channel {
   call(path: string, request: Buffer, callback: AnswerCallback, headers?: CallHeaders): RunningCall;
   stream(path: string): ByteStream;
-  /** Allows no further calls. Those in progress may still be answered. */
+  /** Allows no further calls. Those in flight may still complete. */
   close(): void;
 }
 

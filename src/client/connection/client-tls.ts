@@ -12,7 +12,7 @@ import { ClientError } from '../client-error.ts';
  * that renewed certificates need no restart. Without any, the client uses plaintext.
  */
 export interface ClientTls {
-  /** The authority of the members, `ca.crt`. Default: the environment variable ROLLCALL_CA, else those of Node. */
+  /** The members' certificate authority, `ca.crt`. Default: the environment variable ROLLCALL_CA, else Node's CAs. */
   readonly ca?: string | undefined;
   /** The certificate of this client. Default: ROLLCALL_CERTIFICATE. */
   readonly certificate?: string | undefined;
@@ -23,7 +23,7 @@ export interface ClientTls {
 const parts = ['ca', 'certificate', 'key'] as const;
 const variables = { ca: 'ROLLCALL_CA', certificate: 'ROLLCALL_CERTIFICATE', key: 'ROLLCALL_KEY' } as const;
 
-/** The options with what the environment adds; undefined: plaintext. */
+/** Fills in missing options from the environment; undefined: plaintext. */
 export function tlsFrom(given: ClientTls | undefined): ClientTls | undefined {
   const found: { -readonly [Name in keyof ClientTls]: ClientTls[Name] } = {};
   for (const part of parts) {
@@ -102,7 +102,7 @@ export class TlsCredentials extends ChannelCredentials {
   }
 }
 
-/** Accepts any member at any address: the authority signs certificates for members only. */
+/** Accepts any member at any address: the CA signs certificates for members only. */
 function wrongServer(host: string, certificate: PeerCertificate): Error | undefined {
   return memberIn(certificate.subjectaltname) === undefined ? checkServerIdentity(host, certificate) : undefined;
 }

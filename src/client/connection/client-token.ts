@@ -9,11 +9,11 @@ import type { ClientTls } from './client-tls.ts';
 const textVariable = 'ROLLCALL_TOKEN';
 const fileVariable = 'ROLLCALL_TOKEN_FILE';
 
-/** The token of a client. No error or text contains it. */
+/** A client's token. It never appears in errors or other output. */
 export class ClientToken {
   readonly #file: string | undefined;
   #text: string;
-  /** Tells whether the file is still the one that was read. */
+  /** Detects changes to the file. */
   #version = '';
 
   private constructor(text: string, file?: string) {
@@ -21,7 +21,7 @@ export class ClientToken {
     this.#file = file;
   }
 
-  /** @param field What the user has set. */
+  /** @param field The option or variable name, for errors. */
   static ofText(field: string, text: string): ClientToken {
     return new ClientToken(checked(field, text));
   }
@@ -37,18 +37,18 @@ export class ClientToken {
     return token;
   }
 
-  /** The present one. While its file is missing or unusable, it is the last one that was read. */
+  /** The current token. While its file is missing or invalid, returns the last one read. */
   get text(): string {
     if (this.#file === undefined) return this.#text;
     try {
       this.#read('', this.#file);
     } catch {
-      // Whoever renews the file may be busy with it, and the last token may still be valid.
+      // The file may be in the middle of a rotation, and the last token may still be valid.
     }
     return this.#text;
   }
 
-  /** Each call comes by here: looking at the file costs a few microseconds, reading it several times as much. */
+  /** Runs on every call: a stat costs a few microseconds, a read several times as much. */
   #read(field: string, file: string): void {
     const { ino, ctimeMs, size } = statSync(file);
     const version = `${ino} ${ctimeMs} ${size}`;
@@ -74,13 +74,13 @@ export function tokenFrom({ token, tokenFile }: Pick<ClientOptions, 'token' | 't
   if (file !== undefined) return ClientToken.ofFile('tokenFile', file);
   if (text !== undefined) return ClientToken.ofText('token', text);
   const [ownText = '', ownFile = ''] = [environmentValue(textVariable), environmentValue(fileVariable)];
-  // The file counts: a command that `rollcall run --token-file` has started may have inherited a text as well.
+  // The file takes precedence: a command started by `rollcall run --token-file` may also inherit ROLLCALL_TOKEN.
   if (ownFile !== '') return ClientToken.ofFile(fileVariable, ownFile);
   return ownText === '' ? undefined : ClientToken.ofText(textVariable, ownText);
 }
 
 /**
- * Everybody on the way could read a token in plaintext, and use it.
+ * Prevents sending a token in plaintext, where anyone on the network path could steal it.
  *
  * @param address `host:port`
  * @throws ClientError INVALID_FIELD if a token must not go there.

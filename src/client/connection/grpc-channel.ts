@@ -40,13 +40,13 @@ export function grpcChannels(
   if (token === undefined) return (address) => grpcChannel(address, tls);
   for (const server of servers) checkTokenIsSafe(server, tls);
   return (address) => {
-    // It need not be one of the servers.
+    // The address may not be in `servers`.
     checkTokenIsSafe(address, tls);
     return withToken(grpcChannel(address, tls), token);
   };
 }
 
-/** A channel with these credentials, and none of the environment. Throws ClientError as `grpcChannels` does. */
+/** Creates a channel with only these credentials, ignoring the environment. Throws like `grpcChannels`. */
 export function channelWith(address: string, tls: ClientTls | undefined, tokenFile: string | undefined): Channel {
   if (tokenFile === undefined) return grpcChannel(address, tls);
   checkTokenIsSafe(address, tls);
@@ -58,7 +58,7 @@ interface PlainChannel extends Channel {
   stream(path: string, headers?: CallHeaders): ByteStream;
 }
 
-/** Sends the token. If a member refuses one that was renewed meanwhile, the new one is tried. */
+/** Attaches the token. If a member rejects a token that has since been rotated, retries with the new one. */
 function withToken(channel: PlainChannel, token: ClientToken): Channel {
   let isClosed = false;
   const isOutdated = (sent: string, { code }: ServiceError): boolean =>
@@ -68,7 +68,7 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
       const sent = token.text;
       let isCancelled = false;
       const onAnswer: AnswerCallback = (error, answer) => {
-        // The member has not begun with the call: even a write can be repeated.
+        // The member has not processed the request, so even a write is safe to retry.
         if (error !== null && !isClosed && !isCancelled && isOutdated(sent, error)) {
           running = channel.call(path, request, callback, authorization(token.text, headers));
         } else callback(error, answer);
@@ -84,7 +84,7 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
     stream: (path) => {
       const sent = token.text;
       const stream = channel.stream(path, authorization(sent));
-      // This listener is the first. For the others the stream has only broken, so they open the next one.
+      // This listener runs first. The others then see only a broken stream, and reopen it.
       stream.on('error', (error) => {
         if (isOutdated(sent, error)) error.code = status.UNAVAILABLE;
       });
@@ -134,11 +134,11 @@ function grpcChannel(address: string, tls: ClientTls | undefined): PlainChannel 
   };
 }
 
-/** A client of grpc-js that leaves no socket behind. */
+/** A grpc-js client that closes all its sockets. */
 class Connection {
   readonly #sockets = new HeldSockets();
   readonly #client: Client;
-  #callsUnderWay = 0;
+  #callsInFlight = 0;
   #isLast = false;
 
   constructor(address: string, tls: ClientTls | undefined) {
@@ -148,7 +148,7 @@ class Connection {
     this.#client = new Client(target, secured ?? credentials.createInsecure(), all);
   }
 
-  /** How long after it began to connect another one may take its place; undefined: no reason for that. */
+  /** The time from the start of connecting until this connection may be replaced; undefined: keep it. */
   get patienceMs(): number | undefined {
     const state = this.#client.getChannel().getConnectivityState(false);
     if (state === connectivityState.TRANSIENT_FAILURE) return clientLimits.reconnectMsMin;
@@ -176,16 +176,16 @@ class Connection {
   }
 
   #counted<C extends { on(event: 'status', listener: () => void): unknown }>(call: C): C {
-    this.#callsUnderWay += 1;
+    this.#callsInFlight += 1;
     call.on('status', () => {
-      this.#callsUnderWay -= 1;
+      this.#callsInFlight -= 1;
       this.#endIfDone();
     });
     return call;
   }
 
   #endIfDone(): void {
-    if (!this.#isLast || this.#callsUnderWay > 0) return;
+    if (!this.#isLast || this.#callsInFlight > 0) return;
     this.#client.close();
     this.#sockets.close();
   }

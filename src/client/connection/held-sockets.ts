@@ -2,7 +2,7 @@ import { isIPv4 } from 'node:net';
 import type { ChannelOptions } from '@grpc/grpc-js';
 import { experimental } from '@grpc/grpc-js';
 
-/** `rollcall` belongs to services that programs call (grpc.ts). */
+/** The scheme `rollcall` is used for application services (grpc.ts). */
 const scheme = 'rollcall-member';
 /** grpc-js passes options with this prefix only to the resolver. */
 const socketsOption = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.rollcall_sockets`;
@@ -28,7 +28,7 @@ export class HeldSockets {
   close(): void {
     this.#closed = true;
     const { stackTraceLimit } = Error;
-    // Node writes out the stack of the error that it makes for each, which takes longer than the rest of this.
+    // Node formats a stack trace for each abort error, which would dominate the cost of closing.
     Error.stackTraceLimit = 0;
     for (const attempt of this.#attempts.splice(0)) attempt.abort();
     Error.stackTraceLimit = stackTraceLimit;

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { ByteStream, Connect } from './channel.ts';
 import { PooledMember } from './member-pool.ts';
 
-/** A stream and its room on a connection. Call `release` once, when the stream has ended or was cancelled. */
+/** A stream and its slot on a connection. Call `release` once, when the stream has ended or was cancelled. */
 export interface LaneStream {
   readonly stream: ByteStream;
   release(): void;
@@ -41,7 +41,7 @@ export class StreamLanes {
     return {
       stream: lane.member.stream(path),
       release: () => {
-        assert(!released, 'room of a stream given back twice');
+        assert(!released, 'stream slot released twice');
         released = true;
         lane.streams -= 1;
         if (lane.streams > 0) return;

@@ -8,19 +8,19 @@ export class UselessAddresses {
   readonly #foreign = new Set<string>();
   #telling: ClientError | undefined;
 
-  /** @param addresses How many there are. */
+  /** @param addresses The total number of addresses. */
   constructor(addresses: number, failFast: boolean) {
     this.#addresses = addresses;
     this.#failFast = failFast;
   }
 
-  /** None is left that is worth asking. With `failFast` that is not waited for which might come back. */
+  /** No address is worth retrying. Unreachable ones may recover, so they count only with `failFast`. */
   get areAll(): boolean {
     const { size } = this.#foreign;
     return size === this.#addresses || (this.#failFast && size + this.#unreachable.size === this.#addresses);
   }
 
-  /** Takes in what a call to `address` failed with. */
+  /** Records a failed call to `address`. */
   add(error: ClientError, address: string): void {
     if (error.isForeign) {
       this.#unreachable.delete(address);
@@ -31,7 +31,7 @@ export class UselessAddresses {
     if (tellsMore(error, this.#telling)) this.#telling = error;
   }
 
-  /** What to report after `error`: if no address is left, the failure that says most about them. */
+  /** Returns the most informative failure if no address is left, otherwise `error`. */
   explain(error: ClientError): ClientError {
     return this.areAll ? (this.#telling ?? error) : error;
   }

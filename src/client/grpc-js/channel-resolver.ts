@@ -6,7 +6,7 @@ import { chooserName, type InstanceEndpoint } from './choosing-balancer.ts';
 import type { FollowedService, FollowedServices, News, ServiceName } from './followed-services.ts';
 import { roundRobin, serviceConfig } from './service-config.ts';
 
-/** Of grpc-js before 1.14. */
+/** The listener interface of grpc-js before 1.14. */
 interface FormerListener {
   onSuccessfulResolution(
     endpoints: readonly experimental.Endpoint[],
@@ -29,7 +29,7 @@ export interface ResolverParts {
   readonly hasChooser: boolean;
 }
 
-/** Tells one channel the instances of its service. */
+/** Notifies one channel of its service's instances. */
 export class ChannelResolver implements experimental.Resolver {
   readonly #parts: ResolverParts;
   readonly #name: ServiceName;
@@ -44,7 +44,7 @@ export class ChannelResolver implements experimental.Resolver {
     this.#programConfig = options['grpc.service_config'];
   }
 
-  /** Also called after each lost connection, and by calls without an instance: the watch that runs is enough. */
+  /** Also called after a lost connection and when there is no instance; the existing watch is reused. */
   updateResolution(): void {
     if (this.#leave !== undefined) return;
     try {
@@ -90,7 +90,7 @@ export class ChannelResolver implements experimental.Resolver {
   }
 }
 
-/** `round_robin` knows no weights: 0 means that an instance is only called if there is no other. */
+/** `round_robin` ignores weights. Instances with weight 0 are included only if there are no others. */
 function calledInTurn(endpoints: readonly ResolvedEndpoint[]): ResolvedEndpoint[] {
   const usual = endpoints.filter(({ weight }) => weight > 0);
   const called = usual.length > 0 ? usual : endpoints;
@@ -104,8 +104,8 @@ function calledInTurn(endpoints: readonly ResolvedEndpoint[]): ResolvedEndpoint[
  */
 export function authorityOf(target: experimental.GrpcUri): string {
   const { service } = serviceOf(target);
-  // If the environment names a proxy, grpc-js would ask that for the service instead of the resolver. It leaves out
-  // targets that are no host, such as one with an empty port.
+  // With a proxy in the environment, grpc-js would bypass the resolver. It skips the proxy for targets that are not
+  // valid hosts, such as one with an empty port.
   target.path = `${service}:`;
   return service;
 }
@@ -113,7 +113,7 @@ export function authorityOf(target: experimental.GrpcUri): string {
 function serviceOf({ authority: namespace = '', path }: experimental.GrpcUri): ServiceName {
   const service = path.replace(/:$/, '');
   if (service === '' || !isService(service) || !isNamespace(namespace)) {
-    const wanted = 'rollcall:///SERVICE or rollcall://NAMESPACE/SERVICE, in small letters';
+    const wanted = 'rollcall:///SERVICE or rollcall://NAMESPACE/SERVICE, in lowercase';
     throw ClientError.invalidField('target', `is "rollcall://${namespace}/${service}", must be ${wanted}`);
   }
   return { namespace, service };

@@ -16,7 +16,7 @@ export interface Chooser {
   ended(id: string, outcome: Outcome): void;
 }
 
-/** As grpc-js passes it on from the resolver. */
+/** An endpoint that grpc-js passes through from the resolver. */
 export interface InstanceEndpoint extends experimental.Endpoint {
   readonly id: string;
 }
@@ -53,13 +53,13 @@ type Update = Parameters<experimental.LoadBalancer['updateAddressList']>;
 export class ChoosingBalancer implements experimental.LoadBalancer {
   readonly #grpc: Grpc;
   readonly #helper: experimental.ChannelControlHelper;
-  /** The same, for the balancers of single instances. */
+  /** The helper for the per-instance balancers. */
   readonly #leafHelper: experimental.ChannelControlHelper;
   readonly #rest: readonly unknown[];
   readonly #leaves = new Map<string, Leaf>();
   #chooser: Chooser | undefined;
   #isUpdating = false;
-  /** Versions before 1.14 do not say it. */
+  /** grpc-js before 1.14 does not report the error. */
   #lastError = 'no connection';
 
   constructor(...[grpc, helper, ...rest]: BalancerArguments) {
@@ -74,7 +74,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     });
   }
 
-  /** The guard above passes on no errors and no empty lists. */
+  /** The parent GuardedBalancer filters out errors and empty lists. */
   updateAddressList(...[result, config, ...others]: Update): boolean {
     const endpoints = endpointsOf(result) as readonly InstanceEndpoint[];
     this.#chooser = (config as ChooserConfig).chooser;
@@ -115,7 +115,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     this.#leaves.delete(id);
   }
 
-  /** Tells the channel what it can do now. */
+  /** Reports the current connectivity state and picker to the channel. */
   #report(): void {
     if (this.#isUpdating) return;
     const { CONNECTING, IDLE, READY, TRANSIENT_FAILURE } = this.#grpc.connectivityState;
@@ -148,7 +148,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
   ): experimental.PickResult {
     const chooser = must(this.#chooser, 'chooser');
     const chosen = chooser.choose(others, args.metadata) ?? '';
-    // The chooser may know an instance already that this channel will hear of in a moment.
+    // The chooser may already know an instance that has not reached this channel yet.
     const [id, picker] = ready.has(chosen) ? [chosen, ready.get(chosen)] : must([...ready][0], 'instance');
     const result = must(picker, 'picker').pick(args);
     if (result.pickResultType !== this.#grpc.experimental.PickResultType.COMPLETE) return result;

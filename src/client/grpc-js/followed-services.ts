@@ -10,12 +10,12 @@ import type { Chooser } from './choosing-balancer.ts';
 import type { ObservedService } from './observed-picker.ts';
 import type { RegisterOptions } from './register-options.ts';
 
-/** What channels hear of a service. */
+/** A service update for channels. */
 export interface News {
   readonly endpoints: readonly ResolvedEndpoint[];
-  /** Why there are none; '': there is one. */
+  /** Why there are no endpoints; '' if there are some. */
   readonly problem: string;
-  /** The endpoints must not be called in turn. Default: they may. */
+  /** Routing applies, so round robin must not be used. Default false. */
   readonly isRouted?: boolean;
 }
 
@@ -83,10 +83,10 @@ export class FollowedService implements Chooser, ObservedService {
   readonly clock: Clock;
   readonly #keyFrom: string | undefined;
   readonly #listeners = new Set<Listener>();
-  /** Until the registry has answered, or calls have waited for long enough. */
+  /** The timeout for the registry's first response. */
   readonly #patience: Timer;
   #news: News | undefined;
-  /** Made for the first span after a change. */
+  /** Built lazily for the first span after a change. */
   #byAddress: ReadonlyMap<string, ResolvedEndpoint> | undefined;
 
   constructor({ clock, keyFrom, resolve }: FollowedServiceParts) {
@@ -96,7 +96,7 @@ export class FollowedService implements Chooser, ObservedService {
     this.#patience = clock.setTimer(clientLimits.callTimeoutMs, () => this.#giveUp(), { unref: true });
   }
 
-  /** Tells a channel the news, never at once. Returns how to end that. */
+  /** Subscribes a channel to updates, never synchronously. Returns a function that unsubscribes. */
   follow(listener: Listener): () => void {
     this.#listeners.add(listener);
     queueMicrotask(() => {
@@ -139,7 +139,7 @@ export class FollowedService implements Chooser, ObservedService {
     this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.resolver.noInstance().message : '' });
   }
 
-  /** During an outage, calls go on to the instances that are known. */
+  /** During an outage, calls keep going to the known instances. */
   #giveUp(): void {
     if (this.#news === undefined) this.#tell({ endpoints: [], problem: this.resolver.noInstance().message });
   }

@@ -5,12 +5,12 @@ import { ClientError } from '../client-error.ts';
 /** The program's own grpc-js: another copy does not know the resolver. Only its types are imported here. */
 export type Grpc = typeof grpcJs;
 
-/** What `register` takes: any version, since their types differ. */
+/** The module passed to `register`. Loosely typed, because types differ between versions. */
 export interface GrpcModule {
   readonly experimental: object;
 }
 
-/** Of 1.10 and 1.11, 1.12, 1.13, and 1.14. */
+/** The function arities in grpc-js 1.10 and 1.11, 1.12, 1.13, and 1.14. */
 const testedArguments: ReadonlySet<string> = new Set(['2,3,3', '3,4,3', '1,3,3', '1,4,4']);
 
 const advice = 'install a version from 1.10 to 1.14, such as `npm install @grpc/grpc-js@1.14`';
@@ -31,7 +31,7 @@ export function checkGrpc(given: unknown): Grpc {
   return grpc as Grpc;
 }
 
-/** What balancers get; an error does not reach those that ask here. */
+/** Unwraps the endpoint list passed to a balancer. Errors never reach this function's callers. */
 export function endpointsOf(
   result: experimental.StatusOr<experimental.Endpoint[]> | readonly experimental.Endpoint[],
 ): readonly experimental.Endpoint[] {
@@ -39,10 +39,10 @@ export function endpointsOf(
   return result.ok ? result.value : [];
 }
 
-/** What `register` gives the balancers, and grpc-js their constructors. Versions before 1.13 add further arguments. */
+/** Balancer constructor arguments, from `register` and grpc-js. Versions before 1.13 pass extra ones. */
 export type BalancerArguments = readonly [grpc: Grpc, helper: experimental.ChannelControlHelper, ...rest: unknown[]];
 
-/** The module does not say its version, but the numbers of arguments of these functions have changed with it. */
+/** The module does not expose its version, so infer it from the arity of these functions. */
 function isTested({ ChildLoadBalancerHandler, LeafLoadBalancer }: Partial<Grpc['experimental']>): boolean {
   const update: unknown = ChildLoadBalancerHandler?.prototype['updateAddressList'];
   const functions = [ChildLoadBalancerHandler, LeafLoadBalancer, update] as readonly ({ length: number } | undefined)[];

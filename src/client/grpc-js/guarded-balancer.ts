@@ -7,7 +7,7 @@ export const guardName = 'rollcall';
 export interface GuardOrders {
   /** Why there is no instance; '': there is one. */
   readonly problem: string;
-  /** The balancer below, as in a service config: the first one that grpc-js knows. */
+  /** The child balancer, as in a service config: the first one that grpc-js supports. */
   readonly childPolicy: readonly LoadBalancingConfig[];
   /** Undefined: the client cannot follow the service. */
   readonly service?: ObservedService | undefined;
@@ -34,14 +34,14 @@ export class GuardConfig implements experimental.TypedLoadBalancingConfig {
   }
 }
 
-/** Of balancers of all versions; the arguments are passed on as they come. */
+/** The signature differs between grpc-js versions, so arguments are passed through unchanged. */
 type Update = experimental.LoadBalancer['updateAddressList'];
 
 /**
- * Stands above the balancer of each channel.
+ * Wraps the balancer of each channel.
  *
  * - If a service has no instance, calls fail at once and say why. The balancers of grpc-js would let them wait.
- * - An answer such as NOT_FOUND does not speak against an instance. `outlier_detection` would count it as a failure.
+ * - A status such as NOT_FOUND is not the instance's fault. `outlier_detection` would count it as a failure.
  */
 export class GuardedBalancer implements experimental.LoadBalancer {
   readonly #grpc: Grpc;
@@ -70,7 +70,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
       this.#child.updateAddressList(endpoints, child, ...rest);
       return true;
     }
-    // Calls that are under way go on.
+    // Calls in flight continue.
     this.#child.destroy();
     const { TRANSIENT_FAILURE } = this.#grpc.connectivityState;
     this.#tell(TRANSIENT_FAILURE, new UnavailablePicker({ details: problem }), problem);

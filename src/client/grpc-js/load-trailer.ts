@@ -2,7 +2,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import type { LoadReport } from '../../base/balance/load-report.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 
-/** As ORCA defines it, the load reports of gRPC and Envoy: an encoded `xds.data.orca.v3.OrcaLoadReport`. */
+/** The ORCA load report trailer of gRPC and Envoy: an encoded `xds.data.orca.v3.OrcaLoadReport`. */
 export const trailerKey = 'endpoint-load-metrics-bin';
 
 /** Field numbers of OrcaLoadReport. All are doubles. */
@@ -15,16 +15,16 @@ const doubleType = 1;
 export interface ServerLoad {
   /** 0: idle, 1: fully used. For Node, `performance.eventLoopUtilization()` says more than the CPU. */
   readonly applicationUtilization?: number | undefined;
-  /** Of the CPU, likewise; only counts without `applicationUtilization`. */
+  /** CPU utilisation, 0 to 1. Used only without `applicationUtilization`. */
   readonly cpuUtilization?: number | undefined;
   readonly requestsPerSecond?: number | undefined;
   readonly errorsPerSecond?: number | undefined;
 }
 
 /**
- * Adds the load of this server to the trailer of an answer, and returns the trailer:
- * `callback(null, answer, reportLoad(new grpc.Metadata(), load))`. Leaves out what is no number of 0 or more, so that a
- * wrong measurement fails no call.
+ * Adds this server's load to a response trailer, and returns the trailer:
+ * `callback(null, response, reportLoad(new grpc.Metadata(), load))`. Omits negative and non-finite values, so that a
+ * bad measurement cannot fail a call.
  */
 export function reportLoad<Trailer extends Pick<Metadata, 'set'>>(trailer: Trailer, load: ServerLoad): Trailer {
   const bytes = Buffer.alloc(names.length * (1 + doubleBytes));
@@ -45,7 +45,7 @@ export function readLoad(trailer: Metadata | undefined): LoadReport | undefined 
   return Buffer.isBuffer(bytes) ? parseLoad(bytes) : undefined;
 }
 
-/** Undefined if these bytes are no report. */
+/** Returns undefined if the report is malformed. */
 export function parseLoad(bytes: Buffer): LoadReport | undefined {
   const values = new Map<number, number>();
   try {

@@ -13,7 +13,7 @@ export interface ObservedService {
   endpointAt(address: string): ResolvedEndpoint | undefined;
 }
 
-/** UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, INTERNAL, UNAVAILABLE and DATA_LOSS speak against an instance. */
+/** UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, INTERNAL, UNAVAILABLE and DATA_LOSS count as instance faults. */
 export const faultCodes: ReadonlySet<number> = new Set([2, 4, 8, 13, 14, 15]);
 
 /** The trace of each call. grpc-js picks again after a wait or a failure, and by then the context is lost. */
@@ -62,7 +62,7 @@ export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: Obse
   };
 }
 
-/** Instrumentation of grpc-js has named the trace already. */
+/** Returns the headers if grpc-js instrumentation has already set a trace context. */
 function traceIn(metadata: Metadata): object | undefined {
   return metadata.get('traceparent').length === 0 ? undefined : metadata.getMap();
 }

@@ -1,12 +1,12 @@
 import type { LoadBalancingConfig, MethodConfig, ServiceConfig } from '@grpc/grpc-js';
 import { guardName, type GuardOrders } from './guarded-balancer.ts';
 
-/** Of the instances that calls fail at, so many calls within an interval make it certain enough. */
+/** The minimum number of calls per interval before an instance can be ejected. */
 const failedCallsMin = 3;
 
 /**
- * The default: each instance in turn, except those that fail most calls. grpc-js looks at the calls every 2 s, and
- * avoids an instance for 10 s, longer each further time. It silently replaces a config with a mistake by `pick_first`.
+ * The default policy: round robin with outlier detection. Every 2 s, grpc-js ejects instances that fail most calls for
+ * 10 s, and longer on each repeat. It silently replaces an invalid config with `pick_first`.
  */
 export function roundRobin(instances: number): LoadBalancingConfig[] {
   const child = { round_robin: {} };
@@ -14,7 +14,7 @@ export function roundRobin(instances: number): LoadBalancingConfig[] {
     interval: { seconds: 2, nanos: 0 },
     base_ejection_time: { seconds: 10, nanos: 0 },
     max_ejection_time: { seconds: 60, nanos: 0 },
-    // grpc-js compares before it avoids one more: `50` would allow two of three.
+    // grpc-js checks the limit before each ejection, so `50` would allow two of three.
     max_ejection_percent: (Math.floor(instances / 2) * 100) / instances,
     failure_percentage_ejection: {
       threshold: 50,
@@ -28,7 +28,7 @@ export function roundRobin(instances: number): LoadBalancingConfig[] {
   return [{ outlier_detection: outlierDetection }, child];
 }
 
-/** The program's own `grpc.service_config`, which grpc-js has checked, with the guard above its balancer or ours. */
+/** Extends the program's `grpc.service_config`, already validated: wraps its balancer, or ours, in the guard. */
 export function serviceConfig(program: string | undefined, { childPolicy, ...rest }: GuardOrders): ServiceConfig {
   const own = JSON.parse(program ?? '{}') as Partial<ServiceConfig>;
   const { loadBalancingConfig = [], methodConfig = [] } = own;
@@ -39,7 +39,7 @@ export function serviceConfig(program: string | undefined, { childPolicy, ...res
   return { ...own, methodConfig: methodConfig.map(withDuration), loadBalancingConfig: [{ [guardName]: orders }] };
 }
 
-/** grpc-js converts the texts of durations only in configs that do not come from a resolver. */
+/** grpc-js parses duration strings only in configs that do not come from a resolver. */
 function withDuration(config: MethodConfig): MethodConfig {
   const { timeout } = config as { readonly timeout?: unknown };
   if (typeof timeout !== 'string') return config;

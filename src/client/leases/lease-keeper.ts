@@ -24,7 +24,7 @@ export interface LeaseListener {
 /** @internal */
 export interface LeaseKeeperOptions extends LeaseListener {
   readonly pool: MemberPool;
-  /** Opens a stream to a member of the pool, on a connection with room for it. */
+  /** Opens a stream to a member of the pool, on a connection with a free slot. */
   readonly openStream: (member: PooledMember) => LaneStream;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,7 +33,6 @@ export interface LeaseKeeperOptions extends LeaseListener {
   readonly clusterId: () => string;
 }
 
-/** What is known of one lease. */
 interface Lease {
   readonly clusterId: string;
   /** 0 until the first renewal was acknowledged. */
@@ -52,13 +51,13 @@ interface Request {
 interface Connection {
   readonly member: PooledMember;
   readonly lane: LaneStream;
-  /** In the order sent, which is the order of the answers. */
+  /** Requests in flight, oldest first. Responses arrive in the same order. */
   readonly unanswered: Request[];
 }
 
 /**
- * Renews leases on one KeepAlive stream, each at a third of its TTL, many in one message. A stream that breaks, or an
- * answer that does not come, moves all of them to the next member. Leases may be added and removed at any time.
+ * Renews leases in batches on one KeepAlive stream, each after a third of its TTL. If the stream breaks or a response
+ * times out, all leases move to the next member. Leases may be added and removed at any time.
  */
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
@@ -67,7 +66,7 @@ export class LeaseKeeper {
   #connection: Connection | undefined;
   #answerTimer: Timer | undefined;
   #reopenTimer: Timer | undefined;
-  /** Breaks since the last acknowledged renewal. */
+  /** Stream failures since the last acknowledged renewal. */
   #failures = 0;
   #ttlMsMin = Number.POSITIVE_INFINITY;
   #closed = false;
@@ -86,7 +85,7 @@ export class LeaseKeeper {
     return this.#leases.size;
   }
 
-  /** Renews the lease at once, and from then on in time. Throws TOO_MANY above `leasesMax`. */
+  /** Renews the lease now and then periodically. Throws TOO_MANY above `leasesMax`. */
   add(leaseId: number): void {
     if (this.#closed) throw ClientError.closed('the lease keeper');
     if (!Number.isSafeInteger(leaseId) || leaseId < 1) {
@@ -193,7 +192,7 @@ export class LeaseKeeper {
     const request = connection.unanswered.shift();
     try {
       const { results } = rollcall.v1.KeepAliveResponse.decode(bytes);
-      if (request === undefined || results.length !== request.ids.length) throw new Error('not what was asked');
+      if (request === undefined || results.length !== request.ids.length) throw new Error('request mismatch');
       this.#take(request, results);
     } catch (cause) {
       if (!(cause instanceof Error)) throw cause;

@@ -7,7 +7,7 @@ export async function renewLease(send: SendOrder, options: RenewLeaseOptions): P
   checkArguments.renewLease('', options);
   const { clusterId = '', leaseId, signal } = options;
   checkClusterId('clusterId', clusterId);
-  // Harmless to repeat, so it needs none of the care for writes.
+  // Idempotent, so it can be retried like a read.
   const { ttlMs } = await send('renewLease', withWholeNumbers({ leaseId, clusterId }), { write: false, signal });
   return { ttlMs };
 }

@@ -8,11 +8,11 @@ import { timerMsMax } from '../../base/clock.ts';
 export class LeaseSchedule {
   readonly #clock: Clock;
   readonly #onDue: () => void;
-  /** By the instant, ms of the monotonic clock; no set is empty. */
+  /** Lease ids by due time on the monotonic clock, ms. No set is empty. */
   readonly #instants = new Map<number, Set<number>>();
   readonly #instantOf = new Map<number, number>();
   #timer: Timer | undefined;
-  /** What the timer is set for. */
+  /** The time at which the timer fires. */
   #timerMs = Number.POSITIVE_INFINITY;
   #closed = false;
 
@@ -82,7 +82,7 @@ export class LeaseSchedule {
     const nowMs = this.#clock.monotonicMs();
     this.#onDue();
     if (this.#closed) return;
-    // Leases that the listener left, because too many renewals are unanswered, wait for the next answer instead.
+    // Leases that the listener skipped, because too many renewals are in flight, wait for the next response.
     let next = Number.POSITIVE_INFINITY;
     for (const instant of this.#instants.keys()) if (instant > nowMs && instant < next) next = instant;
     if (next < this.#timerMs) this.#arm(next);

@@ -8,14 +8,14 @@ export interface HeldLockOptions {
   readonly leaseId: number;
   readonly ttlMs: number;
   readonly clock: Clock;
-  /** Its lease is to end by itself: whoever is told to stop has that time left. */
+  /** Lets the lease expire instead of revoking it, so that the holder has time to stop. */
   readonly onLost: (leaseId: number) => void;
   /** Ends its lease. */
   readonly end: (leaseId: number) => Promise<void>;
 }
 
 /**
- * A lock with a lease of its own, from before it is got until it is given up.
+ * A lock with its own lease, from before acquisition until release.
  * @internal
  */
 export class HeldLock implements Lock {
@@ -24,7 +24,7 @@ export class HeldLock implements Lock {
   fence = 0;
   readonly #options: HeldLockOptions;
   readonly #lost = new AbortController();
-  /** By the monotonic clock: until then the lease lives. */
+  /** The monotonic time until which the lease is certain to live. */
   #untilMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
   #onRenewed: (() => void) | undefined;

@@ -3,9 +3,9 @@ import type { CallOptions, Header, ReadOptions } from '../types.ts';
 export interface LockOptions extends CallOptions {
   /** Default `default`. */
   readonly namespace?: string | undefined;
-  /** So long nobody else gets the lock if this process dies; 1 s to 24 h. Default 15 s. */
+  /** How long the lock stays held if this process dies; 1 s to 24 h. Default 15 s. */
   readonly ttlMs?: number | undefined;
-  /** How long to wait while others have it; then LOCKED. 0: not at all. Default: as long as it takes. */
+  /** How long to wait for the lock before failing with LOCKED. 0: do not wait. Default: no limit. */
   readonly waitMs?: number | undefined;
   /** Shown to others, such as the name of the host; at most 256 bytes. */
   readonly reason?: string | undefined;
@@ -15,22 +15,22 @@ export interface LockOptions extends CallOptions {
 export interface Lock {
   readonly name: string;
   /**
-   * The fencing token: each holder gets a greater one. What the lock protects should refuse a smaller token than the
-   * greatest that it has seen.
+   * The fencing token, which increases with each holder. The protected resource should reject a token smaller than the
+   * greatest it has seen.
    */
   readonly fence: number;
   /**
-   * Aborted when the lock may soon be somebody else's, with a third of its time to live left: stop at once. After the
-   * process stood still, it may be too late; read it again before each important step.
+   * Aborted when the lock is about to be lost, with a third of its TTL left: stop immediately. After a process stall it
+   * may be too late, so read this property again before each important step.
    */
   readonly lost: AbortSignal;
   /** How long the lock is certain to be held, ms; 0: it may be somebody else's. */
   readonly remainingMs: number;
-  /** Gives the lock to the next who waits. */
+  /** Releases the lock to the next waiter. */
   unlock(): Promise<void>;
 }
 
-/** Who has a lock, or waits for it. */
+/** A lock's holder or waiter. */
 export interface LockOwner {
   readonly leaseId: number;
   readonly identity: string;
@@ -45,9 +45,9 @@ export interface ListedLock {
   readonly name: string;
   readonly fence: number;
   readonly holder: LockOwner;
-  /** The first 10 that wait, the next one first. */
+  /** The first 10 waiters, in queue order. */
   readonly waiters: readonly LockOwner[];
-  /** How many wait. */
+  /** The total number of waiters. */
   readonly waiting: number;
 }
 
@@ -57,7 +57,7 @@ export interface ListLocksOptions extends ReadOptions {
 }
 
 export interface LocksListed {
-  /** Of the last page. */
+  /** The header of the last page. */
   readonly header: Header;
   readonly locks: readonly ListedLock[];
 }

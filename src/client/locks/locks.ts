@@ -40,7 +40,7 @@ export class Locks {
 
   constructor(options: LocksOptions) {
     this.#options = options;
-    // Each call that waits listens, and Node warns from the eleventh listener on.
+    // Each waiting call adds a listener, and Node warns above ten.
     setMaxListeners(0, this.#closed.signal);
   }
 
@@ -60,13 +60,13 @@ export class Locks {
         lock.fence = await this.#wait(lock, options, endMs, ended);
         await lock.confirmed(ended);
         if (ended.aborted) throw this.#ended(ended);
-        // Otherwise the answer came so late that the lock may be somebody else's.
+        // After a very late response, the lock may already be lost.
         if (!lock.lost.aborted) return lock;
       } catch (error) {
         failure = error as Error;
       }
       await lock.unlock().catch(ignored);
-      // The lease has ended while it waited, by an outage: another one waits from now on.
+      // If an outage ended the lease during the wait, queue again with a new lease.
       const isOutage = failure instanceof ClientError && failure.reason === 'UNKNOWN_LEASE';
       if (failure !== undefined && !isOutage) throw failure;
     }
@@ -88,16 +88,16 @@ export class Locks {
       if (answer.locks.length === 0) break;
       minRevision = Math.max(minRevision, header.revision);
     }
-    throw ClientError.badAnswer('a member', 'pages without an end');
+    throw ClientError.badAnswer('a member', 'endless pagination');
   }
 
-  /** Nothing is renewed any more: whoever holds a lock is told to stop. */
+  /** Stops renewing, and signals `lost` on every held lock. */
   close(): void {
     this.#closed.abort(ClientError.closed('the client'));
     for (const lock of this.#held.values()) lock.lose('the client was closed');
   }
 
-  /** A lease that is kept alive, for a lock that is still to be got. */
+  /** Grants a lease and keeps it alive, before the lock is acquired. */
   async #open(name: string, ttlMs: number, signal: AbortSignal): Promise<HeldLock> {
     const { client, clock } = this.#options;
     const { leaseId } = await client.grantLease({ ttlMs, signal });
@@ -111,7 +111,7 @@ export class Locks {
     };
     const end = async (id: number): Promise<void> => {
       onLost(id);
-      // With its lease a lock ends, and a place in the queue too.
+      // Revoking the lease releases the lock or the place in the queue.
       await client.revokeLease({ leaseId: id, reason: 'unlocked' });
     };
     const lock = new HeldLock({ name, leaseId, ttlMs, clock, onLost, end });
@@ -120,7 +120,7 @@ export class Locks {
     return lock;
   }
 
-  /** Asks one member after the other until the lease has the lock; resolves with the token. */
+  /** Tries members in turn until the lock is acquired. Resolves to the fencing token. */
   async #wait(
     { leaseId, name }: HeldLock,
     { namespace = defaultNamespace, reason = '' }: types.LockOptions,
@@ -179,7 +179,7 @@ export class Locks {
   }
 }
 
-/** The lease then ends by itself. */
+/** Ignores a failed unlock: the lease expires anyway. */
 function ignored(error: unknown): void {
   if (!(error instanceof ClientError)) throw error;
 }

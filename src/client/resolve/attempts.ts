@@ -5,7 +5,7 @@ import { gatewayProtocol } from './fallback-places.ts';
 import type { PickedEndpoint, PickOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
 
-/** What a call needs of a resolver. */
+/** The resolver methods that a call needs. */
 export type Picking = Pick<ServiceResolver, 'endpoints' | 'pick'> &
   Partial<Pick<ServiceResolver, 'describe' | 'reachable' | 'spans'>>;
 
@@ -46,14 +46,14 @@ export class Attempts {
   }
 
   /**
-   * Whether there is another instance, and a retry for it in the budget, which then pays for it.
+   * Returns whether an untried instance is left and the retry budget allows a retry, and charges the budget.
    *
    * @param why The code or status with which the last attempt has failed.
    */
   takeRetry(why: string): boolean {
     const last = this.#last;
     const isLeft = this.#tried.size < retryBounds.attemptsMax && this.#untried().length > 0;
-    // A cut line fails the calls of seconds at once. They go to another cluster, so they start no storm.
+    // A partition fails seconds' worth of calls at once. They retry in another cluster, so there is no retry storm.
     if (!isLeft || !(last?.cut?.aborted === true || this.#budget.take())) return false;
     const failed = last && this.#span?.child('failed attempt', this.#beganMs);
     failed?.set({ 'rollcall.instance.id': last?.id });
@@ -74,7 +74,7 @@ export class Attempts {
     return reachable.filter((each) => isReached(each) && !this.#tried.has(each.id));
   }
 
-  /** After a failure in another cluster, the line to it may be cut: its other instances then come last. */
+  /** After a failure in a remote cluster, tries its other instances last, since it may be partitioned. */
   #except(): ReadonlySet<string> {
     const failed = this.#last?.cluster;
     if (failed === undefined) return this.#tried;

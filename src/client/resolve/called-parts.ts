@@ -18,9 +18,9 @@ export interface CallerWish {
 }
 
 /**
- * The instances that one caller calls, by the parts of their route. Under a limit, each part keeps at least one.
+ * Groups a caller's instances by route part. With a limit, each part keeps at least one.
  *
- * @param all Also those that cannot be called.
+ * @param all Includes instances that are not callable.
  */
 export function calledParts<Instance extends Choosable & { readonly incarnation: number; readonly protocol: string }>(
   set: CallableSet<Instance>,

@@ -3,11 +3,11 @@ import { originOf } from '../../base/instances/copy-marks.ts';
 import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 
-/** As rollcall.v1.InstanceStatus numbers them; each other status means that nobody should call the instance. */
+/** Values of rollcall.v1.InstanceStatus. Every status other than `up` is not callable. */
 const status = { up: 2, other: 0xff };
 
 /**
- * What decides whether an instance is called at one of its endpoints.
+ * Extracts the fields that determine whether an instance's endpoint gets traffic.
  * @internal
  */
 export function choosableOf(
@@ -69,7 +69,7 @@ export function endpointOf(candidate: Candidate): ResolvedEndpoint {
   return cluster === undefined ? endpoint : { ...endpoint, cluster };
 }
 
-/** The first instances that get no calls because of what the registry says, each with the reason. */
+/** Lists up to `countMax` instances that the registry excludes from traffic, each with the reason. */
 export function leftOutOf(all: readonly Candidate[], called: readonly ResolvedEndpoint[], countMax: number): string[] {
   const ids = new Set(called.map(({ id }) => id));
   const leftOut = all.filter(({ id, instance }) => !instance.callable && !ids.has(id)).slice(0, countMax);

@@ -8,8 +8,8 @@ import type { ResolverOptions } from './resolver-types.ts';
 export const gatewayProtocol = 'rollcall-gateway';
 
 /**
- * The clusters that these instances are of, in their order. A cluster behind a gateway has that as its only instance,
- * and is left out for callers that are no gateway themselves.
+ * Groups instances by cluster, in fallback order. A cluster behind a gateway has that gateway as its only instance, and
+ * is omitted unless the caller is a gateway too.
  */
 export function placesOf(instances: Iterable<Instance>, options: ResolverOptions): Place<Candidate>[] {
   const byRank: Candidate[][] = [];

@@ -15,18 +15,18 @@ export interface FallbackParts {
   readonly options: ResolverOptions;
   readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
   readonly clock: Clock;
-  /** `mix` would give another result. */
+  /** Called when the result of `mix` changes. */
   readonly onChange: () => void;
 }
 
-/** While calls come back, their shares change so often. */
+/** The interval between traffic shifts during failback. */
 const stepMs = 1_000;
 
-/** The instances that a service has in the clusters of its fallback. It watches only once a member has a fallback. */
+/** Watches a service's instances in its fallback clusters. Starts only once a member reports a fallback. */
 export class FallbackWatch {
   readonly #parts: FallbackParts;
   readonly #recovery = new Recovery();
-  /** By cluster, while that answers. */
+  /** One controller per reachable cluster. */
   readonly #lines = new Map<string, AbortController>();
   #set: WatchedSet | undefined;
   #places: readonly Place<Candidate>[] = [];
@@ -39,7 +39,7 @@ export class FallbackWatch {
     this.#parts = parts;
   }
 
-  /** The first instances are on their way. */
+  /** The initial instances have not arrived yet. */
   get isPending(): boolean {
     return this.#isPending;
   }
@@ -74,7 +74,7 @@ export class FallbackWatch {
     }
   }
 
-  /** The own instances, with those elsewhere for the ones that are missing. */
+  /** Returns the local instances, plus remote ones to cover any shortfall. */
   mix(own: CallableSet<Candidate>): CallableSet<Candidate> {
     const { clock, onChange } = this.#parts;
     this.#timer?.cancel();
@@ -85,7 +85,7 @@ export class FallbackWatch {
     return withFallback(own, this.#places, { atLeast, counted });
   }
 
-  /** Aborted when this cluster stops answering. Undefined: it does not answer now. */
+  /** Returns a signal that aborts when the cluster becomes unreachable; undefined if it already is. */
   cutOf(cluster: string): AbortSignal | undefined {
     return this.#lines.get(cluster)?.signal;
   }
@@ -101,7 +101,7 @@ export class FallbackWatch {
     this.#isPending = false;
     this.#atLeast = first?.elsewhere?.atLeast ?? 0;
     this.#places = this.#atLeast === 0 ? [] : placesOf(set.instances.values(), this.#parts.options);
-    // First, so that a call that is cut off goes on with the new choice.
+    // Notify first, so that aborted calls retry with the new selection.
     this.#parts.onChange();
     for (const { cluster, isStale } of this.#places) {
       const line = this.#lines.get(cluster) ?? new AbortController();

@@ -4,21 +4,21 @@ import type * as Undici from 'undici';
 import { retryBounds } from '../../base/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 
-/** Headers of an answer, as many as the gateway takes from callers. */
+/** The size limit for response headers. Matches the gateway's limit for request headers. */
 export const answerHeadBytesMax: number = 32 * 1024;
-/** How long a connection is read on after it has refused what is written. */
+/** How long to keep reading from a connection after a write error. */
 const readOnMs = 1_000;
 const lengthLine = /\r\ncontent-length:[ \t]*(\d+)[ \t]*(?=\r\n|$)/gi;
 
-/** By connection: the next bytes begin an answer. */
+/** The response head parser of each connection. */
 const heads = new WeakMap<object, AnswerHead>();
 
-// Undici sends many calls over one connection, and this alone tells when the next one begins.
+// Undici reuses connections, and only this event signals the start of the next request.
 subscribe('undici:client:sendHeaders', (message) =>
   heads.get((message as { readonly socket: Socket }).socket)?.expect(),
 );
 
-/** An agent whose connections are made in a short time, and forgive. */
+/** Creates an agent with a short connect timeout and lenient sockets (see `forgive`). */
 export function forgivingAgent(
   undici: Pick<typeof Undici, 'Agent' | 'buildConnector'>,
   clock: Clock,
@@ -38,10 +38,10 @@ export function forgivingAgent(
 }
 
 /**
- * Lets HTTP clients take from an instance what their libraries refuse, though HTTP asks them to take it:
+ * Accepts responses that HTTP allows but the client libraries reject:
  *
- * - an answer that comes before the whole call was sent, on a connection that is closed then (RFC 9112, 9.5);
- * - "100 Continue" that nobody has asked for (RFC 9110, 15.2);
+ * - a response that arrives before the request is fully sent, followed by a close (RFC 9112, 9.5);
+ * - an unsolicited "100 Continue" (RFC 9110, 15.2);
  * - the same Content-Length twice (RFC 9110, 8.6).
  *
  * Call it before the first call on the connection.
@@ -52,7 +52,7 @@ export function forgive(socket: Socket, clock: Clock): void {
   const push = socket.push.bind(socket);
   socket.push = (chunk: Buffer | null) => {
     const bytes = head.take(chunk);
-    // Nothing to read yet, and the socket goes on.
+    // With nothing to deliver yet, keep the socket reading.
     return bytes === undefined || push(bytes);
   };
   const write = socket._write.bind(socket);
@@ -62,7 +62,7 @@ export function forgive(socket: Socket, clock: Clock): void {
     (written: Written): Written =>
     (error) => {
       if (error === undefined || error === null) return written();
-      // The error would end the connection with the answer in it.
+      // Delay the error, which would destroy the connection before the response is read.
       const timer = clock.setTimer(readOnMs, () => written(error));
       socket.once('close', () => timer.cancel());
     };
@@ -70,7 +70,7 @@ export function forgive(socket: Socket, clock: Clock): void {
   if (writeAll !== undefined) socket._writev = (chunks, written) => writeAll(chunks, later(written));
 }
 
-/** Corrects the beginning of each answer on one connection. */
+/** Normalises the head of each response on one connection. */
 class AnswerHead {
   #isDue = true;
   #kept: Buffer = Buffer.alloc(0);
@@ -79,7 +79,7 @@ class AnswerHead {
     this.#isDue = true;
   }
 
-  /** What the client may read; undefined: nothing yet. */
+  /** Returns the bytes to deliver; undefined: none yet. */
   take(chunk: Buffer | null): Buffer | null | undefined {
     if (!this.#isDue || chunk === null) return chunk;
     let bytes = this.#kept.length === 0 ? chunk : Buffer.concat([this.#kept, chunk]);
@@ -92,7 +92,7 @@ class AnswerHead {
         return undefined;
       }
       const head = bytes.toString('latin1', 0, Math.max(end, 0));
-      // The gateway passes on no other interim answer either. 101 is none.
+      // Drop all interim responses, as the gateway forwards none. 101 is final.
       if (!/^HTTP\/1\.\d 1(?!01)/.test(head)) {
         this.#isDue = false;
         const corrected = withOneLength(head);

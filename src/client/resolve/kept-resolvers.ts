@@ -5,12 +5,12 @@ import { clientLimits } from '../limits.ts';
 import type { FetchOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
 
-/** Keeps the resolvers that were used last, each under its key: a service, or what a gateway was asked for. */
+/** An LRU cache of resolvers, keyed by service name or gateway query. */
 export class KeptResolvers {
   readonly #open: (key: string) => ServiceResolver;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  /** The one that was not used for the longest time first. */
+  /** Least recently used first. */
   readonly #resolvers = new Map<string, ServiceResolver>();
 
   /** @param timeoutMs How long the first call may wait for the instances. */
@@ -39,7 +39,7 @@ export class KeptResolvers {
       span?.end();
     } catch (error) {
       span?.end(error instanceof ClientError ? error.reason : 'CANCELLED');
-      // It would be refused for ever.
+      // The request is invalid and can never succeed.
       if (error instanceof ClientError && error.reason === 'INVALID_FIELD') this.#drop(key, resolver);
       throw error;
     }
@@ -54,7 +54,7 @@ export class KeptResolvers {
   #known(resolver: ServiceResolver, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const timeoutMs = this.#timeoutMs;
-      const late = `the registry did not name the instances of ${resolver.service} within ${timeoutMs} ms`;
+      const late = `the registry did not return the instances of ${resolver.service} within ${timeoutMs} ms`;
       const timer = this.#clock.setTimer(timeoutMs, () =>
         reject(new ClientError('DEADLINE_EXCEEDED', 'TIMEOUT', late)),
       );

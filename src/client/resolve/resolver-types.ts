@@ -2,7 +2,7 @@ import type { Outcome, Policy, Wish } from '../../base/balance/balancer.ts';
 import type { ResolvedEndpoint, ResolveOptions } from '../traffic/traffic-types.ts';
 import type { ClientError } from '../client-error.ts';
 
-/** What `resolve` also has means the same. Without `limit`, all instances are called. */
+/** Options shared with `resolve` have the same meaning. Without `limit`, all instances are called. */
 export interface ResolverOptions
   extends Pick<
     ResolveOptions,
@@ -13,7 +13,7 @@ export interface ResolverOptions
    */
   readonly prefer?: readonly string[] | undefined;
   /**
-   * The caller is a gateway, and can call those of other clusters.
+   * The caller is a gateway, and can call the gateways of other clusters.
    * @internal
    */
   readonly viaGateways?: boolean | undefined;
@@ -23,13 +23,13 @@ export interface ResolverOptions
   readonly slowStartMs?: number | undefined;
   /** Called after the instances have changed. */
   readonly onChange?: (() => void) | undefined;
-  /** The registry refuses the watch. The resolver keeps what it knows, and tries again later. */
+  /** Called if the registry rejects the watch. The resolver keeps its instances and retries later. */
   readonly onFailed?: ((error: ClientError) => void) | undefined;
 }
 
 export type PickOptions = Wish;
 
-/** As for the `fetch` of Node. */
+/** The options of Node's `fetch`, plus a hash key. */
 export interface FetchOptions extends RequestInit {
   /** With the policy `consistent-hash`: equal keys go to the same instance. */
   readonly key?: string | undefined;
@@ -38,8 +38,8 @@ export interface FetchOptions extends RequestInit {
 /** Where to send the next call. */
 export interface PickedEndpoint extends ResolvedEndpoint {
   /**
-   * Call it once the call has ended: `least-loaded` and `consistent-hash` count the calls under way. If the call failed
-   * because the instance could not be reached or could not answer, say so, and it is avoided for a while.
+   * Call this when the call ends: `least-loaded` and `consistent-hash` count calls in flight. Report a failure if the
+   * instance was unreachable or could not respond, and it is avoided for a while.
    */
   readonly done: (outcome?: Outcome) => void;
   /** For an instance of a fallback: aborted when its cluster stops answering. The call would then hang. */

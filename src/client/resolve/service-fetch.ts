@@ -9,7 +9,7 @@ import { ClientError } from '../client-error.ts';
 import { forgivingAgent } from './forgiving-socket.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
 
-/** Calls one service over HTTP. A call that failed goes to another instance if that can do no harm. */
+/** Calls one service over HTTP. Retries a failed request on another instance if that is safe. */
 export class ServiceFetch {
   readonly #resolver: Picking;
   readonly #nameOf: () => string;
@@ -83,7 +83,7 @@ function codeOf(error: unknown): string {
 interface Attempt {
   readonly response?: Response;
   readonly error?: unknown;
-  /** The instance could not be reached, or could not take the call. */
+  /** The instance was unreachable or unavailable. */
   readonly failed: boolean;
 }
 
@@ -91,7 +91,7 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
   const { address, done, port, protocol } = server;
   const host = address.includes(':') ? `[${address}]` : address;
   const scheme = protocol === 'https' ? 'https' : 'http';
-  // Only until the answer begins: `cut` lives long, and must not keep every call.
+  // Listen only until the response starts: `cut` is long-lived and must not retain every request.
   const line = server.cut && new AbortController();
   const onCut = (): void => line?.abort(server.cut?.reason);
   server.cut?.addEventListener('abort', onCut);
@@ -131,17 +131,17 @@ function named(error: unknown, { address, id, port }: PickedEndpoint, service: s
 /** Codes of undici for a request that it does not send. */
 const callerCodes = new Set(['UND_ERR_INVALID_ARG', 'UND_ERR_NOT_SUPPORTED', 'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH']);
 
-/** Whether the instance is to blame, rather than the caller who left, or whose request could not be sent. */
+/** Whether the failure is the instance's fault, rather than a cancellation or an invalid request. */
 function isOfInstance(error: unknown, { body, signal }: RequestInit): boolean {
-  // A time limit says that the instance was too slow.
+  // A timeout means that the instance was too slow.
   if (signal?.aborted === true) return signal.reason instanceof DOMException && signal.reason.name === 'TimeoutError';
-  // Failures of a connection have a code. What fetch refuses by its own rules, such as a wrong header, has none.
+  // Connection failures have a code. Validation errors from fetch, such as an invalid header, have none.
   const { code, name } = causeOf(error);
   if (name === 'HTTPParserError') return true;
   return code !== undefined && !callerCodes.has(code) && !isErrored(body as unknown as NodeJS.ReadableStream);
 }
 
-/** The standard of fetch forbids some ports, such as 6000, lest web pages talk to servers of other protocols. */
+/** The Fetch standard blocks some ports, such as 6000, to keep web pages away from non-HTTP servers. */
 function isPortBlocked(error: unknown): boolean {
   return causeOf(error).message === 'bad port';
 }
@@ -163,12 +163,12 @@ function causeOf(error: unknown): Cause {
 }
 
 function mayRepeat({ body, headers, method = 'GET' }: RequestInit, error: unknown): boolean {
-  // A stream has been read.
+  // A streamed body cannot be replayed.
   const isThere = !(body instanceof ReadableStream) && !(Symbol.asyncIterator in Object(body));
   return isThere && (isIdempotent(method, new Headers(headers).has('idempotency-key')) || wasNotSent(error));
 }
 
-/** There was no connection yet. */
+/** Whether the request failed before a connection was established. */
 function wasNotSent(error: unknown): boolean {
   const { code, errors, syscall } = causeOf(error);
   if (errors !== undefined) return errors.every((each) => wasNotSent({ cause: each }));
@@ -182,7 +182,7 @@ function wasNotSent(error: unknown): boolean {
 
 let agent: Agent | undefined;
 
-/** Loaded late: most programs call services in another way. */
+/** Loads undici lazily: most programs do not use `fetch`. */
 async function connections(): Promise<Agent> {
   const undici = await import('undici');
   agent ??= forgivingAgent(undici, new SystemClock());

@@ -37,8 +37,8 @@ const rollRange = 2 ** 32;
 const avoidedMax = 10;
 
 /**
- * Knows the instances of one service, and chooses one for each call without asking the registry. If the cluster cannot
- * be reached, it goes on with those that it knows.
+ * Caches one service's instances and picks one for each call without contacting the registry. If the cluster is
+ * unreachable, it keeps using the cached instances.
  */
 export class ServiceResolver {
   readonly service: string;
@@ -47,21 +47,21 @@ export class ServiceResolver {
   readonly #balancer: RoutedBalancer<Called<Candidate>>;
   readonly #fallback: FallbackWatch;
   readonly #fetch = new ServiceFetch(this, () => this.service);
-  /** Those with a suitable endpoint, callable or not, by their ids. */
+  /** Instances with a suitable endpoint, callable or not, by id. */
   readonly #candidates = new Map<string, Candidate>();
   readonly #ready: Promise<void>;
-  /** Names this caller if it did not do so, for `limit`. */
+  /** The seed for subsetting; random unless the caller gave an id. */
   readonly #caller: string;
   #settle: { readonly resolve: () => void; readonly reject: (error: ClientError) => void } | undefined;
-  /** The one whose instances are in use. */
+  /** The watch whose instances are in use. */
   #set: WatchedSet | undefined;
-  /** The latest watch; not `#set` until it has brought the instances. */
+  /** The latest watch; becomes `#set` once its instances arrive. */
   #opened: WatchedSet | undefined;
   #retryTimer: Timer | undefined;
   #failure: ClientError | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
   #reachable: readonly ResolvedEndpoint[] = [];
-  /** Who cannot be called, and why. Made for the first span after a change. */
+  /** Excluded instances with reasons. Built lazily for the first span after a change. */
   #leftOut: string[] | undefined;
   #meter: CallMeter | undefined;
   #degraded = false;
@@ -98,7 +98,7 @@ export class ServiceResolver {
     if (signal?.aborted === true) this.close();
   }
 
-  /** Resolves once the instances are known. Rejects with ClientError if the registry refuses to say them. */
+  /** Resolves once the instances are known. Rejects with ClientError if the registry rejects the watch. */
   ready(): Promise<void> {
     return this.#ready;
   }
@@ -132,7 +132,7 @@ export class ServiceResolver {
   }
 
   /**
-   * As `pick`, for gRPC: a channel asks before it knows whether the call begins.
+   * Like `pick`, but does not count the call: a gRPC channel picks before it knows whether the call starts.
    * @internal
    */
   choose(options: PickOptions, nowMs: number = this.#parts.clock.monotonicMs()): ResolvedEndpoint | undefined {
@@ -151,7 +151,7 @@ export class ServiceResolver {
   }
 
   /**
-   * For the map.
+   * Records a call for the service map.
    * @internal
    */
   counted(durationMs: number, isError: boolean): void {
@@ -164,7 +164,7 @@ export class ServiceResolver {
   }
 
   /**
-   * Adds to a span what only the resolver knows.
+   * Adds the instance selection attributes to a span.
    * @internal
    */
   describe(span: CallSpan, picked: ResolvedEndpoint | undefined, attempts: number): void {
@@ -184,34 +184,34 @@ export class ServiceResolver {
   }
 
   /**
-   * Calls the service over HTTP, as the `fetch` of Node does. If an instance cannot be reached or answers 502, 503 or
-   * 504, the call goes to another one, if that can do no harm: GET, HEAD, OPTIONS, PUT, DELETE and calls with an
-   * `Idempotency-Key` are repeated, others only if they were never sent.
+   * Calls the service over HTTP, like Node's `fetch`. If an instance is unreachable or returns 502, 503 or 504, retries
+   * on another one if that is safe: GET, HEAD, OPTIONS, PUT, DELETE and requests with an `Idempotency-Key` are retried,
+   * others only if they were never sent.
    */
   async fetch(path: string, options: FetchOptions = {}): Promise<Response> {
     return this.#fetch.call(path, options);
   }
 
-  /** All that can be called now: a new array after each change. */
+  /** The callable endpoints; a new array after each change. */
   get endpoints(): readonly ResolvedEndpoint[] {
     return this.#endpoints;
   }
 
   /**
-   * The same, with those elsewhere that get only calls that have failed here, and with gateways.
+   * `endpoints`, plus gateways and the remote endpoints that only get retries.
    * @internal
    */
   get reachable(): readonly ResolvedEndpoint[] {
     return this.#reachable;
   }
 
-  /** How many of them get no calls now, because calls to them have failed. */
+  /** The number of endpoints currently avoided because of failed calls. */
   get avoided(): number {
     return this.#balancer.avoided(this.#parts.clock.monotonicMs()).length;
   }
 
   /**
-   * All that are registered, callable or not, each with the endpoint that callers want.
+   * All registered instances, callable or not, each with its selected endpoint.
    * @internal
    */
   get registered(): readonly (ResolvedEndpoint & { readonly instance: Instance })[] {
@@ -226,12 +226,12 @@ export class ServiceResolver {
     return this.#isRouted;
   }
 
-  /** It calls instances that only a failing check keeps out: no other is callable, or too few for the route. */
+  /** Instances with failing checks are in use, because no others are callable, or too few for the route. */
   get degraded(): boolean {
     return this.#degraded;
   }
 
-  /** Maximum age of what is known, ms; grows while the cluster cannot be reached. Undefined: nothing is known yet. */
+  /** The maximum age of the cache, ms; grows while the cluster is unreachable. Undefined before the first load. */
   get ageMs(): number | undefined {
     return this.#isWaiting() ? undefined : this.#set?.ageMs;
   }
@@ -241,7 +241,7 @@ export class ServiceResolver {
   }
 
   /**
-   * Why there is nothing to call.
+   * Builds the error that explains why no instance is callable.
    * @internal
    */
   noInstance(): ClientError {
@@ -254,7 +254,7 @@ export class ServiceResolver {
     return new ClientError('UNAVAILABLE', 'NOT_CALLABLE', this.#set === undefined ? unknown : none, { cause });
   }
 
-  /** Ends the watch. `pick` goes on with the last instances. */
+  /** Ends the watch. `pick` keeps using the last instances. */
   close(): void {
     if (this.#meter !== undefined && !this.#closed) this.#meter.users -= 1;
     this.#closed = true;
@@ -307,7 +307,7 @@ export class ServiceResolver {
     this.#tell();
   }
 
-  /** There is nothing to call here, and the fallback has not said yet what there is elsewhere. */
+  /** No local instance is callable, and the fallback's instances have not arrived yet. */
   #isWaiting(): boolean {
     return this.#settle !== undefined && this.#fallback.isPending && this.#reachable.length === 0;
   }
@@ -359,7 +359,7 @@ export class ServiceResolver {
     this.#options.onFailed?.(error);
     const { clock, random } = this.#parts;
     const { resolverRetryMs } = clientLimits;
-    // Rights and tokens may be corrected while the program runs.
+    // Permissions and tokens may be corrected while the program runs.
     const pauseMs = resolverRetryMs + random.below('resolver-retry', resolverRetryMs);
     this.#retryTimer = clock.setTimer(pauseMs, () => this.#retry(), { unref: true });
   }

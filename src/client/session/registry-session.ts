@@ -323,7 +323,7 @@ export class RegistrySession implements session.Session {
     settle(operation, this.#timeoutError(timeoutMs, this.#giveUp(operation)));
   }
 
-  /** Sends it no more, if it still waits. Returns whether it may have been applied. */
+  /** Dequeues the operation if it is still queued. Returns whether it may have been applied. */
   #giveUp(operation: Operation): boolean {
     const waited = this.#queue.remove(operation);
     return operation.sent || !waited;
@@ -373,7 +373,7 @@ export class RegistrySession implements session.Session {
   }
 }
 
-/** Undefined if the operation was not refused. */
+/** Undefined if the operation was not rejected. */
 function refusalOf({ repeated, kind, key }: Operation, result: OperationResult): ClientError | undefined {
   if (result.status !== 'refused') return undefined;
   const { errorReason, errorMessage } = result;

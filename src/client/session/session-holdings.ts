@@ -18,7 +18,7 @@ export interface LostNotice {
 }
 
 /**
- * The instances of a session, as far as members have reported. If a member is behind, notices of losses and answers to
+ * The instances of a session, as far as members have reported. If a member is behind, loss notices and responses to
  * writes may arrive in the wrong order. Incarnations show which came first; if a notice has none, the session asks
  * whether the instance is still registered.
  */
@@ -40,7 +40,7 @@ export class SessionHoldings {
     return this.#held.get(key)?.incarnation;
   }
 
-  /** Applies the answer to one operation. */
+  /** Applies the result of one operation. */
   take(operation: Operation, { status, incarnation }: OperationResult): void {
     const { kind, key, name, spec } = operation;
     if (status === 'refused') {
@@ -55,9 +55,9 @@ export class SessionHoldings {
   }
 
   /**
-   * Takes a notice, and returns the operations that check it.
+   * Handles a loss notice, and returns the operations that verify it.
    *
-   * @param underWay Operations of the unanswered write. Notices about their instances are judged after the answer.
+   * @param underWay Operations in flight. Notices about their instances are deferred until the response.
    */
   notice(notice: LostNotice, underWay: readonly Operation[]): Operation[] {
     const key = keyOf(notice.name);
@@ -68,23 +68,23 @@ export class SessionHoldings {
     return [];
   }
 
-  /** Called after the answer to a write was applied: returns the operations that check earlier notices. */
+  /** Called after a write's response is applied. Returns the operations that verify deferred notices. */
   answered(): Operation[] {
     const noticed = [...this.#noticed];
     this.#noticed.clear();
     return noticed.flatMap(([key, incarnation]) => this.#judge(key, incarnation));
   }
 
-  /** No member accepts this operation of the session itself. */
+  /** Gives up an instance whose internal operation no member accepts. */
   drop({ key }: Operation): void {
     this.#lose(key, 0, 'not-restored');
   }
 
   /**
-   * Operations that check whether each instance is still registered.
+   * Returns operations that check whether each instance is still registered.
    *
-   * @param underWay Operations of the unanswered write. Their instances are checked after the answer: a member that
-   *   gives it once more tells what the write did, and not what came after it.
+   * @param underWay Operations in flight. Their instances are checked after the response, because a replayed response
+   * shows only the write's effect, not later changes.
    */
   verifyAll(underWay: readonly Operation[]): Operation[] {
     for (const { key } of underWay) this.#noticed.set(key, this.#noticed.get(key) ?? 0);

@@ -21,7 +21,7 @@ export class SessionHome {
     this.#random = random;
   }
 
-  /** When to try it. */
+  /** The time of the next attempt to return. */
   get dueMs(): number {
     return this.#dueMs;
   }

@@ -9,8 +9,8 @@ interface Ping {
 }
 
 /**
- * The time to live of one session as its client may count it: from when the last acknowledged ping was sent. Knows when
- * the next ping is due and when an answer is late, but sends nothing itself.
+ * Tracks a session's TTL on the client, counted from when the last acknowledged ping was sent. Computes ping times and
+ * timeouts, but sends nothing itself.
  */
 export class SessionLife {
   readonly #clock: Clock;
@@ -22,7 +22,7 @@ export class SessionLife {
   #unanswered: Ping[] = [];
   /** When the first unconfirmed ping on this stream was sent. */
   #unconfirmedSinceMs = Number.POSITIVE_INFINITY;
-  /** Consecutive answers without confirmation by a leader. */
+  /** Consecutive pongs that no leader confirmed. */
   #failures = 0;
   #lastId = 0;
 
@@ -46,7 +46,7 @@ export class SessionLife {
     return this.#unconfirmedSinceMs + this.#pongMs;
   }
 
-  /** An answer is late, not only its confirmation by a leader. */
+  /** The pong itself is overdue, not just a leader's confirmation. */
   get isSilent(): boolean {
     const [oldest] = this.#unanswered;
     return oldest !== undefined && oldest.sentMs + this.#pongMs <= this.#clock.monotonicMs();
@@ -92,7 +92,7 @@ export class SessionLife {
     const at = this.#unanswered.findIndex((ping) => ping.pingId === pingId);
     const ping = this.#unanswered[at];
     if (ping === undefined) return false;
-    // Answers arrive in order: earlier pings will get none.
+    // Pongs arrive in order: earlier pings will get none.
     this.#unanswered.splice(0, at + 1);
     if (renewed) {
       this.#confirmedMs = ping.sentMs;
@@ -106,7 +106,7 @@ export class SessionLife {
     return true;
   }
 
-  /** There is no other member: waits for a confirmation as long again. */
+  /** Restarts the confirmation timeout, when there is no other member to try. */
   giveTime(): void {
     this.#unconfirmedSinceMs = this.#clock.monotonicMs();
   }

@@ -22,7 +22,7 @@ const never = Number.POSITIVE_INFINITY;
 
 /** The events of a link for its session. Each may call the link. */
 export interface LinkListener {
-  /** A stream is open, for a new session if `isNew`. Returns how the answer breaks the protocol. */
+  /** A stream is open, for a new session if `isNew`. Returns the protocol violation, if any. */
   onOpened(opened: rollcall.v1.SessionOpened.$Properties, isNew: boolean): string | undefined;
   onWritten(written: rollcall.v1.SessionWritten.$Properties): string | undefined;
   onLost(lost: rollcall.v1.SessionLost.$Properties): void;
@@ -78,7 +78,7 @@ export class SessionLink {
   #timer: Timer | undefined;
   #timerAtMs = never;
   #judging: Timer | undefined;
-  /** Consecutive breaks of short streams. */
+  /** Consecutive failures of short-lived streams. */
   #failures = 0;
   readonly #useless: UselessAddresses;
   #slot: OpenSlot | undefined;
@@ -212,7 +212,7 @@ export class SessionLink {
     else this.#settle();
   }
 
-  /** Returns how the response breaks the protocol. */
+  /** Handles a response. Returns the protocol violation, if any. */
   #take(stream: SessionStream, response: rollcall.v1.SessionResponse): string | undefined {
     const { opened, written, pong, lost, going } = response;
     const { listener } = this.#options;
@@ -286,7 +286,7 @@ export class SessionLink {
     this.#disconnect();
     this.#useless.add(error, stream.address);
     const isRepeatable = error.retryable || error.isForeign || error.reason === 'UNKNOWN_SESSION';
-    // A later stream of this session may have taken it and been given up since: then a newer one takes it back.
+    // A later, since abandoned stream of this client may have taken the session; a new stream then reclaims it.
     const isTaken = error.reason === 'SESSION_TAKEN' && stream.attachment === this.#opening.attachment;
     if (isTaken || (!this.#everOpened && (!isRepeatable || this.#useless.areAll))) {
       this.#options.listener.onFailed(isTaken ? error : this.#useless.explain(error));
@@ -386,7 +386,7 @@ export class SessionLink {
     }
     this.#move.look();
     if (this.#giveUpAtMs <= this.#now) {
-      // After a stall, timers run before the sockets are read, and one of them may have the answer.
+      // After a stall, timers run before the sockets are read, and one of them may have the response.
       this.#judging ??= this.#options.clock.nextTurn(() => this.#judge());
     }
     this.#settle();

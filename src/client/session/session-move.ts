@@ -7,7 +7,7 @@ export interface SessionMoveOptions {
   readonly streamTo: (route: number) => SessionStream;
   /** The stream was created: `dueMs` may have changed. */
   readonly onBegun: () => void;
-  /** There was no answer in time. The move is still in progress. */
+  /** Called when opening times out. The move is still in progress. */
   readonly onLate: (stream: SessionStream) => void;
 }
 
@@ -16,7 +16,7 @@ export class SessionMove {
   readonly #options: SessionMoveOptions;
   #stream: SessionStream | undefined;
   #slot: OpenSlot | undefined;
-  #patienceMs = 0;
+  #timeoutMs = 0;
   #judging: Timer | undefined;
 
   constructor(options: SessionMoveOptions) {
@@ -35,24 +35,24 @@ export class SessionMove {
   /** When to call `look`. */
   get dueMs(): number {
     if (this.#stream === undefined || this.#judging !== undefined) return Number.POSITIVE_INFINITY;
-    return this.#stream.startedMs + this.#patienceMs;
+    return this.#stream.startedMs + this.#timeoutMs;
   }
 
-  /** @param patienceMs How long the answer to its opening may take. */
+  /** @param patienceMs The timeout for opening the stream. */
   begin(route: number, slots: OpenSlots, patienceMs: number): void {
-    this.#patienceMs = patienceMs;
+    this.#timeoutMs = patienceMs;
     this.#slot = slots.enter(() => {
       this.#stream = this.#options.streamTo(route);
       this.#options.onBegun();
     });
   }
 
-  /** Time has passed. */
+  /** Checks whether opening has timed out. */
   look(): void {
     const stream = this.#stream;
     const { clock, onLate } = this.#options;
     if (stream === undefined || this.dueMs > clock.monotonicMs()) return;
-    // After a stall, timers run before the sockets are read, and one of them may have the answer.
+    // After a stall, timers run before the sockets are read, and one of them may have the response.
     this.#judging = clock.nextTurn(() => {
       this.#judging = undefined;
       onLate(stream);

@@ -6,7 +6,7 @@ import { clientLimits } from '../limits.ts';
 
 const requestIdBytes = 12;
 
-/** What the first message of each stream says: it resumes the session, or asks for a new one if none is open. */
+/** Builds each stream's first message, which resumes the session or requests a new one. */
 export class SessionOpening {
   readonly #clock: Clock;
   readonly #random: Random;
@@ -61,7 +61,7 @@ export class SessionOpening {
     return firstSentMs;
   }
 
-  /** The session is over. That of an earlier request may have ended as well, so the next request is a new one. */
+  /** Forgets the session and the pending request, whose session may have ended too. */
   ended(): void {
     this.#sessionId = 0;
     this.#request = undefined;

@@ -13,7 +13,7 @@ const reasonBytesMax = 256;
 
 export type OperationKind = 'register' | 'update' | 'deregister' | 'restore' | 'verify';
 
-/** How an operation ended: the member's answer, or why there is none. */
+/** How an operation ended: the member's response, or why there is none. */
 export type Outcome = { readonly result: OperationResult; readonly header: Header } | ClientError;
 
 export interface OperationResult {
@@ -24,7 +24,7 @@ export interface OperationResult {
 }
 
 /**
- * One operation from its call to its answer. The session itself creates `restore`, to register an instance again, and
+ * One operation from its call to its response. The session itself creates `restore`, to register an instance again, and
  * `verify`, an update without changes that shows whether an instance is still registered.
  */
 export interface Operation {
@@ -39,12 +39,12 @@ export interface Operation {
   readonly incarnation: number;
   /** Called once by `settle`; undefined for the session's own. */
   readonly onOutcome: ((outcome: Outcome) => void) | undefined;
-  /** Ends the waiting of the caller. */
+  /** The caller's timeout. */
   timer: Timer | undefined;
   settled: boolean;
-  /** It was sent: a member may have applied it, even without an answer. */
+  /** It was sent: a member may have applied it, even without a response. */
   sent: boolean;
-  /** It was sent in an earlier session, which ended before there was an answer. */
+  /** It was sent in an earlier session, which ended before there was a response. */
   repeated: boolean;
 }
 
@@ -67,14 +67,14 @@ export function checkedName({ namespace = '', service, id }: InstanceKey): Whole
   return { namespace: namespace === '' ? 'default' : namespace, service, id };
 }
 
-/** @throws ClientError INVALID_FIELD for one that is too large to be sent. */
+/** @throws ClientError INVALID_FIELD if the instance is too large to send. */
 export function encodedSpec(instance: InstanceInput): Uint8Array {
   const bytes = rollcall.v1.InstanceSpec.encode(withWholeNumbers(toSpec(instance))).finish();
   const max = clientLimits.specBytesMax;
   if (bytes.length > max) {
     throw ClientError.invalidField('instance', `has ${bytes.length} bytes, at most ${max} are allowed`);
   }
-  // A copy: what the encoder hands out may be a slice of something larger, and this is kept.
+  // Copy, because this is retained and the encoder may return a slice of a larger buffer.
   return Uint8Array.from(bytes);
 }
 
@@ -85,12 +85,11 @@ export function checkReason(reason: string): void {
   throw ClientError.invalidField('reason', `has ${bytes} bytes, at most ${reasonBytesMax} are allowed`);
 }
 
-/** What an operation is made of. */
 export interface OperationParts {
   readonly kind: OperationKind;
   readonly name: WholeKey;
   readonly spec?: Uint8Array;
-  /** `restore`: the own last one, 0 for none. `verify`: the one that should be there. */
+  /** For `restore`, this session's last incarnation, or 0. For `verify`, the expected incarnation. */
   readonly incarnation?: number;
   readonly reason?: string;
   readonly onOutcome?: ((outcome: Outcome) => void) | undefined;
@@ -106,8 +105,8 @@ export function operationOf(parts: OperationParts): Operation {
 }
 
 /**
- * Prepares an operation for a new session, if it was sent without an answer. A registration then takes over no id: the
- * first attempt may have succeeded, and another process may have the id since.
+ * Prepares an unacknowledged operation for a retry in a new session. A retried registration must not take over the id:
+ * the first attempt may have succeeded, and another process may have registered the id since.
  */
 export function prepareRepeat(operation: Operation, ownIncarnation: number): void {
   const { kind, name, spec } = operation;
@@ -116,7 +115,7 @@ export function prepareRepeat(operation: Operation, ownIncarnation: number): voi
   operation.bytes = encodedOperation({ kind: 'restore', name, incarnation: ownIncarnation }, spec);
 }
 
-/** Empty between two uses: an operation or a write is encoded in one go. */
+/** Safe to share, because encoding is synchronous and leaves it empty. */
 const writer = new WireWriter();
 
 function encodedOperation({ kind, name, incarnation = 0, reason = '' }: OperationParts, spec: Uint8Array): Uint8Array {
@@ -146,7 +145,7 @@ export function encodedWrite(sequence: number, operations: readonly Operation[])
   return writer.endMessage().finish();
 }
 
-/** As rollcall.v1.SessionResultStatus numbers them, from 1. */
+/** In the order of the enum rollcall.v1.SessionResultStatus, starting at 1. */
 const statuses: readonly OperationResult['status'][] = [
   'registered',
   'replaced',
@@ -160,7 +159,7 @@ const statuses: readonly OperationResult['status'][] = [
 const registering = new Set(['registered', 'replaced', 'unchanged', 'refused']);
 const updating = new Set(['updated', 'unchanged', 'refused']);
 const deregistering = new Set(['deregistered', 'absent', 'refused']);
-/** What an operation may be answered with. */
+/** The valid result statuses for each kind of operation. */
 const possible = {
   register: registering,
   restore: registering,
@@ -169,7 +168,7 @@ const possible = {
   deregister: deregistering,
 } as const satisfies Record<OperationKind, ReadonlySet<string>>;
 
-/** Undefined if the message does not answer the operation. */
+/** Returns undefined if the status is not valid for the operation. */
 export function resultOf(
   { kind }: Operation,
   message: rollcall.v1.SessionResult.$Properties,
@@ -188,7 +187,7 @@ export function settle(operation: Operation, outcome: Outcome): void {
   operation.onOutcome?.(outcome);
 }
 
-/** With the defaults that members have for `register`. */
+/** Encodes an instance, with the endpoint defaults that members apply in `register`. */
 export function sessionSpec(instance: SessionInstance): Uint8Array {
   const endpoints = instance.endpoints.map(({ name = 'main', protocol = 'tcp', ...place }) => ({
     name,

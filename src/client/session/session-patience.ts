@@ -14,25 +14,25 @@ export interface SessionPatienceOptions {
 }
 
 /**
- * How long a session waits for what a member has to answer: the opening of a stream, writes and pings. It waits longer
- * after each late answer, since the next member may need as long.
+ * A session's timeouts for stream opening, writes and pings. They grow after each expiry, since the next member may be
+ * just as slow.
  */
 export class SessionPatience {
   readonly #options: SessionPatienceOptions;
   /** When the current write was sent. */
   #writeSentMs = never;
-  /** Consecutive writes that were not answered in time. */
+  /** Consecutive writes that timed out. */
   #lateWrites = 0;
-  /** The current write is one of them, sent again. */
+  /** The current write is a retry after a timeout. */
   #isWriteRepeated = false;
-  /** Consecutive openings that were not answered in time: busy members get more time. */
+  /** Consecutive `open` requests that timed out: busy members get more time. */
   #silentOpenings = 0;
 
   constructor(options: SessionPatienceOptions) {
     this.#options = options;
   }
 
-  /** How long the answer to an opening may take. */
+  /** The timeout for an `open` request. */
   get openAnswerMs(): number {
     const { sessionOpenAnswerMsMin, sessionOpenAnswerMsMax, sessionOpenAnswerMsLongest } = clientLimits;
     const ms = Math.min(sessionOpenAnswerMsMax, Math.max(sessionOpenAnswerMsMin, this.#options.ttlMs / 3));
@@ -58,19 +58,19 @@ export class SessionPatience {
   /** The write was answered. */
   written(): void {
     this.#writeSentMs = never;
-    // A repeated write only needs a look-up, so a quick answer to it says little.
+    // A retried write only needs a look-up, so a fast response to it proves little.
     if (!this.#isWriteRepeated) this.#lateWrites = 0;
     this.#isWriteRepeated = false;
   }
 
-  /** The stream was left: its write gets no answer. */
+  /** The stream was abandoned, so its write gets no response. */
   left(): void {
     this.#writeSentMs = never;
   }
 
   /**
-   * The time for the stream is over: counts what is late. Returns what the member did, in words that continue its
-   * address. Undefined: it answers, and only the confirmation by a leader is missing.
+   * Records a timeout and describes it, as a phrase to follow the member's address. Returns undefined if the member is
+   * responsive and only a leader's confirmation is missing.
    */
   judge(stream: SessionStream): string | undefined {
     const { clock, life } = this.#options;
@@ -87,7 +87,7 @@ export class SessionPatience {
     return `left a write without an answer for ${Math.round(nowMs - this.#writeSentMs)} ms`;
   }
 
-  /** The deadline for the answer to the current write. */
+  /** The deadline of the current write. */
   get #writtenByMs(): number {
     if (!this.#options.hasOthers) return never;
     return this.#writeSentMs + clientLimits.sessionWriteAnswerMs * 2 ** Math.min(this.#lateWrites, 8);

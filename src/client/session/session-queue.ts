@@ -25,7 +25,7 @@ const frameBytes = 5;
  * instance, because members apply a write at one revision.
  */
 export class SessionQueue {
-  readonly #bounds: QueueBounds;
+  readonly #limits: QueueBounds;
   /** By instance, in sending order; no list is empty. */
   #byKey = new Map<string, Operation[]>();
   /** Sums over #byKey. */
@@ -33,7 +33,7 @@ export class SessionQueue {
   #bytes = 0;
 
   constructor(bounds: QueueBounds = defaultBounds) {
-    this.#bounds = bounds;
+    this.#limits = bounds;
   }
 
   get size(): number {
@@ -45,9 +45,9 @@ export class SessionQueue {
     return this.#byKey.get(key)?.[0];
   }
 
-  /** @throws ClientError TOO_MANY if there is no room for one more of `bytes`. */
+  /** @throws ClientError TOO_MANY if another operation of this size would exceed the limits. */
   assertRoom(bytes: number, unanswered: number): void {
-    const { operationsMax, bytesMax } = this.#bounds;
+    const { operationsMax, bytesMax } = this.#limits;
     if (this.#operations + unanswered >= operationsMax) throw tooMany(`${operationsMax} operations`, operationsMax);
     if (this.#bytes + bytes > bytesMax) throw tooMany(`${this.#bytes} bytes`, bytesMax);
   }
@@ -59,7 +59,7 @@ export class SessionQueue {
     this.#count(operation, 1);
   }
 
-  /** Puts them before all others, in their order. Their source limits their number. */
+  /** Prepends operations, keeping their order. The caller limits their number. */
   unshift(operations: readonly Operation[]): void {
     const behind = this.#byKey;
     this.#byKey = new Map();
@@ -88,8 +88,8 @@ export class SessionQueue {
   }
 
   /** Takes the operations of one write, at most `countMax`. */
-  takeWrite(countMax: number = this.#bounds.writeOperationsMax): Operation[] {
-    const { writeOperationsMax, writeBytesMax } = this.#bounds;
+  takeWrite(countMax: number = this.#limits.writeOperationsMax): Operation[] {
+    const { writeOperationsMax, writeBytesMax } = this.#limits;
     const taken: Operation[] = [];
     let bytes = 0;
     for (const [, [operation]] of this.#byKey) {
@@ -103,7 +103,7 @@ export class SessionQueue {
     return taken;
   }
 
-  /** Takes all of them. */
+  /** Removes and returns all operations. */
   clear(): Operation[] {
     const all = [...this.#byKey.values()].flat();
     this.#byKey = new Map();

@@ -1,6 +1,6 @@
 import type { Random } from '../../base/random.ts';
 
-/** Which member a session uses, and which one it asks next. Members are told apart by their positions. */
+/** Tracks a session's current member and chooses the next. Members are identified by index. */
 export class SessionRoute {
   /** The member of the current stream, or of the next one if there is none. */
   current: number;

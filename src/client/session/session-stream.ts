@@ -76,7 +76,7 @@ export class SessionStream {
     return this.opened && this.halfClosedMs === undefined;
   }
 
-  /** How the answer to the opening breaks the protocol. `asked`: the session; 0: a new one. */
+  /** Returns the protocol violation in the `open` response, if any. `asked`: the requested session id, or 0. */
   breachOf({ sessionId, ttlMs }: rollcall.v1.SessionOpened.$Properties, asked: number): string | undefined {
     if (this.opened) return 'opened twice';
     if (!isPositive(sessionId) || !isPositive(ttlMs)) return `session ${sessionId ?? 0} with a TTL of ${ttlMs ?? 0} ms`;
@@ -88,7 +88,7 @@ export class SessionStream {
     return this.opened && code === 'INVALID_ARGUMENT';
   }
 
-  /** The error for a stream that became useless; `what` continues the address. */
+  /** Builds the error for an unusable stream; `what` follows the address in the message. */
   brokenBy(what: string): ClientError {
     const { address } = this;
     return new ClientError('UNAVAILABLE', 'BROKEN', `${address} ${what}`, { address });
@@ -105,7 +105,7 @@ export class SessionStream {
     this.#lane.stream.end();
   }
 
-  /** Ends the stream but not the session, and releases its room. Call it once. */
+  /** Ends the stream but not the session, and releases its slot. Call it once. */
   leave(): void {
     this.#end();
     this.#lane.release();

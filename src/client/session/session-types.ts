@@ -87,7 +87,7 @@ export interface SessionDeregistered {
  * fails, resumes a session that is still alive, and restores one that has ended.
  *
  * Calls may run at the same time. Those for one instance are carried out in order, and many go in one message. Each
- * rejects only with ClientError: a refusal by the member, TOO_MANY if too much is waiting here, CLOSED, TIMEOUT, or the
+ * rejects only with ClientError: a member's rejection, TOO_MANY if the local queue is full, CLOSED, TIMEOUT, or the
  * error that ended the session. If `mayHaveApplied` is true, the change may still have been applied.
  */
 export interface Session {

@@ -24,15 +24,15 @@ interface Write {
 export type Answered = readonly (readonly [Operation, OperationResult])[];
 
 /**
- * Numbers the writes of one session and keeps the unanswered one. There is only one at a time: members keep only the
- * result of the last write, so with two, a broken stream could lose the answer to the first. Each write takes all
- * waiting operations, so one at a time is fast enough.
+ * Numbers a session's writes and tracks the one in flight. Members keep only the last write's result, so with two in
+ * flight, a broken stream could lose the first response. Each write batches all queued operations, so one at a time is
+ * fast enough.
  */
 export class SessionWrites {
   readonly #options: SessionWritesOptions;
-  /** Of the last write made. */
+  /** The sequence number of the last write. */
   #sequence = 0;
-  #underWay: Write | undefined;
+  #inFlight: Write | undefined;
   /** How many operations to send one by one, to find the one that a member could not read. */
   #singly = 0;
 
@@ -40,28 +40,28 @@ export class SessionWrites {
     this.#options = options;
   }
 
-  /** Operations that were sent but not answered. */
+  /** The operations in flight. */
   get underWay(): readonly Operation[] {
-    return this.#underWay?.operations ?? [];
+    return this.#inFlight?.operations ?? [];
   }
 
   /** Sends the next write unless one is in progress. False if there is nothing to send or to wait for. */
   next(): boolean {
-    if (this.#underWay !== undefined) return true;
+    if (this.#inFlight !== undefined) return true;
     const operations = this.#options.queue.takeWrite(this.#singly > 0 ? 1 : undefined);
     if (operations.length === 0) return false;
     this.#singly = Math.max(0, this.#singly - operations.length);
     for (const operation of operations) operation.sent = true;
     this.#sequence += 1;
     const bytes = encodedWrite(this.#sequence, operations);
-    this.#underWay = { sequence: this.#sequence, operations, bytes, refusal: undefined };
+    this.#inFlight = { sequence: this.#sequence, operations, bytes, refusal: undefined };
     this.#options.send(bytes);
     return true;
   }
 
-  /** Takes an answer. Returns a text if it breaks the protocol. */
+  /** Matches a response to the write in flight. Returns a string for a protocol violation. */
   answered(written: rollcall.v1.SessionWritten.$Properties): Answered | string {
-    const write = this.#underWay;
+    const write = this.#inFlight;
     const { sequence, results } = written;
     if (write === undefined || sequence !== write.sequence) return `an answer to write ${sequence}`;
     if (results?.length !== write.operations.length) {
@@ -73,21 +73,21 @@ export class SessionWrites {
       if (result === undefined) return `status ${results[i]?.status} of a ${operation.kind}`;
       answers.push([operation, result]);
     }
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     return answers;
   }
 
   /** The member cannot read the current write. `resume` decides what to do. */
   refused(error: ClientError): void {
-    if (this.#underWay !== undefined) this.#underWay.refusal = error;
+    if (this.#inFlight !== undefined) this.#inFlight.refusal = error;
   }
 
   /**
    * Continues on a new stream. Sends the current write again, even if it was applied: members keep the result of the
-   * last write. Returns a text if `lastSequence` breaks the protocol.
+   * last write. Returns a string if `lastSequence` breaks the protocol.
    */
   resume(lastSequence: number): string | undefined {
-    const write = this.#underWay;
+    const write = this.#inFlight;
     const isApplied = lastSequence === this.#sequence;
     if (!isApplied && (write === undefined || lastSequence !== write.sequence - 1)) {
       return `write ${lastSequence} as the last one, sent were ${this.#sequence}`;
@@ -100,17 +100,17 @@ export class SessionWrites {
   /** The session has ended: returns the unanswered operations. The next write is the first of a new session. */
   takeBack(): readonly Operation[] {
     const { underWay } = this;
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     this.#sequence = this.#singly = 0;
     return underWay;
   }
 
-  /** Drops the wrong operation and sends the others again, one by one if the error does not say which is wrong. */
+  /** Drops the invalid operation and resends the others, one by one if the error does not identify it. */
   #takeApart({ sequence, operations }: Write, error: ClientError, isApplied: boolean): void {
     const { queue, onRefused } = this.#options;
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     if (isApplied) {
-      // A member of another version has applied it, and no other one can return that answer.
+      // A member of another version has applied it, and no other one can return that response.
       const unknown = new ClientError('UNAVAILABLE', 'OUTCOME_UNKNOWN', error.message, { mayHaveApplied: true });
       for (const operation of operations) onRefused(operation, unknown);
       return;
@@ -126,7 +126,7 @@ export class SessionWrites {
 
 const fieldOfOperation = /^write\.operations\[(\d+)\]\.(?:[a-z]+\.)?/;
 
-/** -1 if the error does not say. */
+/** Returns the index of the invalid operation; -1 if the error does not identify it. */
 function positionOf({ field = '' }: ClientError): number {
   return Number(fieldOfOperation.exec(field)?.[1] ?? -1);
 }

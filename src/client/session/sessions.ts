@@ -35,7 +35,7 @@ export class Sessions {
     const { sessionsMax: max, sessionTtlMsMin, sessionTtlMsMax } = clientLimits;
     checkWithin('ttlMs', ttlMs, sessionTtlMsMin, sessionTtlMsMax);
     if (this.#open.size >= max) {
-      throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} sessions are open, allowed are at most ${max}`);
+      throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} sessions are open, at most ${max} are allowed`);
     }
     const session = new RegistrySession({
       ...this.#options,
@@ -49,7 +49,7 @@ export class Sessions {
         signal?.removeEventListener('abort', close);
       },
     });
-    // What is not deregistered in time goes away by itself.
+    // Instances that are not deregistered in time expire anyway.
     const close = (): void => void session.close().catch(() => undefined);
     this.#open.add(session);
     if (signal !== undefined) setMaxListeners(0, signal);

@@ -45,7 +45,7 @@ export interface CallReporterOptions {
 }
 
 /**
- * Tells a member which services this program calls, and how these calls end, for the map.
+ * Reports this program's calls and their outcomes to a member, for the service map.
  * @internal
  */
 export class CallReporter {
@@ -63,11 +63,11 @@ export class CallReporter {
   constructor(options: CallReporterOptions) {
     this.#options = options;
     const { serviceName } = options;
-    // `rollcall watch` sets the service too, and means another one.
+    // `rollcall watch` also sets ROLLCALL_SERVICE, but to the watched service.
     const ofRun = environmentValue('ROLLCALL_ID') && environmentValue('ROLLCALL_SERVICE');
     this.#name = nameOf(serviceName ?? `${environmentValue('ROLLCALL_NAMESPACE') ?? ''}/${ofRun ?? ''}`);
     if (serviceName === undefined || this.#name !== undefined) return;
-    throw ClientError.invalidField('serviceName', 'must be SERVICE or NAMESPACE/SERVICE, in small letters');
+    throw ClientError.invalidField('serviceName', 'must be SERVICE or NAMESPACE/SERVICE, in lowercase');
   }
 
   /** The first service that the program registers names it. */
@@ -77,7 +77,7 @@ export class CallReporter {
     this.#hurry();
   }
 
-  /** Lower its `users` when the service is no longer followed. */
+  /** Returns a service's meter. Decrement its `users` when the service is no longer watched. */
   meterOf({ namespace, service }: Name): CallMeter {
     const key = `${namespace || defaultNamespace}/${service}`;
     const meter = this.#meters.get(key) ?? new CallMeter();

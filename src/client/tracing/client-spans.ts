@@ -14,7 +14,7 @@ interface Context {
   setValue(key: symbol, value: unknown): Context;
 }
 
-/** What is used of that module. */
+/** The subset of `@opentelemetry/api` used here. */
 interface Api {
   readonly ROOT_CONTEXT: Context;
   readonly trace: {
@@ -58,18 +58,18 @@ export class ClientSpans {
     };
   }
 
-  /** The trace that these headers name; without them, the one in which the program calls. */
+  /** Returns the trace context in the headers, or the active context if there are none. */
   parent(headers?: object): TraceContext {
     const active = this.#api.context.active();
     return headers === undefined ? active : this.#api.propagation.extract(active, headers);
   }
 
-  /** Begins a trace if there is none. */
+  /** Starts a span, and a trace if there is none. */
   begin(name: string, parent: TraceContext = this.parent()): CallSpan {
     return new CallSpan(this.#tools, name, asClient, parent);
   }
 
-  /** Undefined outside a trace. */
+  /** Starts a child span; undefined outside a trace. */
   continued(name: string): CallSpan | undefined {
     const parent = this.parent();
     return this.#api.trace.getSpan(parent) === undefined ? undefined : this.begin(name, parent);
@@ -90,7 +90,7 @@ export class ClientSpans {
 /**
  * Ends the span of a call to a member.
  *
- * @param outcome The answer, or the error.
+ * @param outcome The response, or the error.
  * @internal
  */
 export function endRegistrySpan(span: CallSpan, method: MethodName, outcome: unknown): void {

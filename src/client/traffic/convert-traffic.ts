@@ -4,11 +4,11 @@ import { fieldsOf } from '../calls/answers.ts';
 import type { Instance, InstanceInput } from '../types.ts';
 import type { CheckFailure, Drain, DrainSelector, HealthCheck, InstanceCondition } from './traffic-types.ts';
 
-// The same as convert.ts, for what decides whether an instance is called.
+// Converts health checks, conditions and drains between wire messages and client types.
 
 const v1 = rollcall.v1;
 
-/** As rollcall.v1.CheckKind numbers them, from 1. */
+/** In the order of the enum rollcall.v1.CheckKind, starting at 1. */
 const checkKinds: readonly HealthCheck['kind'][] = ['tcp', 'http', 'grpc', 'ttl', 'host'];
 
 /** Undefined for a check of a kind that this version does not know. */
@@ -27,7 +27,7 @@ export function toCheck({ kind, ...check }: HealthCheck): rollcall.v1.HealthChec
 const textFields = ['endpoint', 'path', 'method', 'body', 'grpcService', 'host', 'tlsName'] as const;
 const otherFields = ['port', 'tls', 'intervalMs', 'timeoutMs', 'rise', 'fall', 'awaitsPass', 'removeAfterMs'] as const;
 
-/** Has the fields that were given when it was registered. */
+/** Returns only the fields that were set at registration. */
 export function fromCheck({ kind, headers, ...check }: rollcall.v1.HealthCheck.$Properties): HealthCheck {
   const given = [...textFields, ...otherFields].flatMap((name) => (check[name] ? [[name, check[name]] as const] : []));
   return {
@@ -39,7 +39,7 @@ export function fromCheck({ kind, headers, ...check }: rollcall.v1.HealthCheck.$
   };
 }
 
-/** As properties, so that they can be left out. A check of a newer version is, and the others stay. */
+/** Returns optional properties to spread. Omits checks of unknown kinds and keeps the others. */
 export function toChecks({ check, moreChecks = [] }: Pick<InstanceInput, 'check' | 'moreChecks'>): {
   check?: rollcall.v1.HealthCheck.$Properties;
   moreChecks?: rollcall.v1.HealthCheck.$Properties[];
@@ -48,7 +48,7 @@ export function toChecks({ check, moreChecks = [] }: Pick<InstanceInput, 'check'
   return { ...(first && { check: first }), ...(others.length > 0 && { moreChecks: others }) };
 }
 
-/** The same the other way. */
+/** The inverse of `toChecks`. */
 export function fromChecks({
   check,
   moreChecks,
@@ -59,7 +59,7 @@ export function fromChecks({
   };
 }
 
-/** As a property, so that it can be left out. */
+/** Returns an optional property to spread. */
 export function fromFailure(failure: rollcall.v1.CheckFailure | null | undefined): { readonly failure?: CheckFailure } {
   const number = failure ?? v1.CheckFailure.CHECK_FAILURE_UNSPECIFIED;
   return number === 0 ? {} : { failure: checkFailures[number - 1] ?? 'unrecognised' };

@@ -1,13 +1,13 @@
 import type { CallOptions, Header } from '../types.ts';
 
 export interface MapOptions extends CallOptions {
-  /** Of `service`. Default `default`. */
+  /** The namespace of `service`. Default `default`. */
   readonly namespace?: string | undefined;
-  /** Only the arrows from and to this service. Default: all, of all namespaces. */
+  /** Only the edges from and to this service. Default: all, of all namespaces. */
   readonly service?: string | undefined;
 }
 
-/** All programs of one caller that follow one service. The figures are those of their last reports. */
+/** A map edge: all programs of one caller that watch one service, with statistics from their last reports. */
 export interface MapArrow {
   /** `namespace/service`; '': the member knows only `identity`. */
   readonly caller: string;
@@ -16,11 +16,11 @@ export interface MapArrow {
   /** The service that is called, as `namespace/service`. */
   readonly target: string;
   readonly programs: number;
-  /** Those of them that count their calls. With 0, nothing is known about calls. */
+  /** How many of these programs report calls. If 0, there are no statistics. */
   readonly reporting: number;
   /** Each attempt counts. */
   readonly callsPerMinute: number;
-  /** There was no instance, it was not reached, or it has answered with an error of its own. */
+  /** Counts calls that found no instance, could not reach it, or got a server error. */
   readonly errorsPerMinute: number;
   readonly meanUs: number;
   readonly slowestUs: number;
@@ -28,10 +28,10 @@ export interface MapArrow {
 
 export interface MapRead {
   readonly header: Header;
-  /** By caller, then by service. Only those between services that you may read. */
+  /** Edges sorted by caller, then by service. Only those between services that you may read. */
   readonly arrows: readonly MapArrow[];
-  /** There are too many: those with the fewest errors and calls are left out. */
+  /** There were too many edges; those with the fewest errors and calls are omitted. */
   readonly truncated: boolean;
-  /** Their clients are missing. */
+  /** Members that did not respond; their clients are missing from the map. */
   readonly silentMembers: readonly string[];
 }

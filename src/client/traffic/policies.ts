@@ -41,7 +41,7 @@ function toPolicy({
     return { tls: { trust, certificate, names: [...names] } };
   }
   const { reviewAfterMs = 0, shares = [] } = route ?? {};
-  // The encoder would cut 0.5 to 0.
+  // The encoder would truncate 0.5 to 0.
   for (const [i, { percent }] of shares.entries()) checkWithin(`route.shares[${i}].percent`, percent, 0, 100);
   return { route: withWholeNumbers({ shares: [...shares], reviewAfterMs }) };
 }

@@ -13,9 +13,9 @@ export interface Route {
 
 /** Names the secrets with which Envoy and proxyless gRPC clients reach a service. Their bootstraps define them. */
 export interface ServiceTls {
-  /** The authority that has signed the certificates of the instances. */
+  /** The certificate authority that signed the instances' certificates. */
   readonly trust: string;
-  /** The certificate of the caller. Default: it shows none. */
+  /** The caller's client certificate. Default: none. */
   readonly certificate?: string | undefined;
   /** The certificate of an instance must have one of these names; at most 4. Default: any name. */
   readonly names?: readonly string[] | undefined;
@@ -27,7 +27,7 @@ export interface SetPolicyOptions extends CallOptions {
   readonly namespace?: string | undefined;
   readonly route?: Route | null | undefined;
   readonly tls?: ServiceTls | null | undefined;
-  /** With this one, the service `*` stands for all of the namespace that have none of their own. */
+  /** For a fallback, the service `*` sets the default for the namespace. */
   readonly fallback?: Fallback | null | undefined;
   /** Why; at most 256 bytes. */
   readonly reason?: string | undefined;
@@ -41,17 +41,17 @@ export interface PolicySet {
 }
 
 export interface ListPoliciesOptions extends CallOptions {
-  /** Of `service`. Default `default`. */
+  /** The namespace of `service`. Default `default`. */
   readonly namespace?: string | undefined;
   /** Default: all services of all namespaces that you may read. */
   readonly service?: string | undefined;
-  /** Needs `service`: the last 100 orders for it, the latest first. A removal is an empty policy. */
+  /** Lists the last 100 policy changes of `service` (required), newest first. A removal is an empty policy. */
   readonly history?: boolean | undefined;
   readonly consistency?: Consistency | undefined;
   readonly minRevision?: number | undefined;
 }
 
-/** One policy of a service, with its author. It has none of these kinds if it is of a newer version. */
+/** One policy of a service, with its author. A policy kind from a newer version sets none of the optional fields. */
 export interface TrafficPolicy {
   readonly namespace: string;
   readonly service: string;

@@ -4,14 +4,14 @@ import type { CallOptions, Header } from '../types.ts';
 export interface Fallback {
   /** Names of remotes, the preferred one first; at most 4. */
   readonly clusters: readonly string[];
-  /** With 5, each instance that is missing to five gives a fifth of the calls away. Default 1. */
+  /** The local instances needed to keep all traffic. With 5, each missing one diverts a fifth. Default 1. */
   readonly atLeast?: number | undefined;
 }
 
 /** Marks an instance of another cluster. */
 export interface Elsewhere {
   readonly cluster: string;
-  /** That cluster does not answer: this is the last that was heard of the instance. */
+  /** That cluster is unreachable; this is the instance's last known state. */
   readonly stale: boolean;
   /** `host:port`; '': the instance is called directly. */
   readonly gateway: string;
@@ -29,12 +29,12 @@ export interface FallbackReport {
   readonly callable: number;
   readonly places: readonly {
     readonly cluster: string;
-    /** Of the calls that go there directly, rounded up. */
+    /** The percentage of calls sent there directly, rounded up. */
     readonly percent: number;
     readonly callable: number;
     /** '': there is none. */
     readonly problem: string;
-    /** Only calls through the own gateway go there. */
+    /** Only calls through the local gateway go there. */
     readonly hasGateway: boolean;
   }[];
 }
@@ -43,7 +43,7 @@ export interface FallbackReport {
 export interface Remote {
   /** `host:port` of its members, for clients; at most 9. */
   readonly servers: readonly string[];
-  /** Its authority as PEM. Default: no TLS. */
+  /** Its CA certificate as PEM. Default: no TLS. */
   readonly ca?: string | undefined;
   /** `host:port` of its gateway, if its instances cannot be reached from here. */
   readonly gateway?: string | undefined;
@@ -54,7 +54,7 @@ export interface SetRemoteOptions extends CallOptions {
   readonly reason?: string | undefined;
 }
 
-/** How one member gets on with another cluster. */
+/** The status of one member's connection to a remote cluster. */
 export interface RemoteReport {
   readonly name: string;
   readonly servers: readonly string[];
@@ -63,20 +63,20 @@ export interface RemoteReport {
   readonly clusterId: string;
   /** '': there is none. */
   readonly problem: string;
-  /** Who the member is there; '': it has not answered yet. */
+  /** The member's identity in the remote cluster; '' before the first response. */
   readonly identity: string;
   /** Unix ms; 0: never. */
   readonly tokenExpiresMs: number;
   readonly caExpiresMs: number;
-  /** Those that the member follows there and you may read, as `namespace/service`. */
+  /** The remote services that the member watches and you may read, as `namespace/service`. */
   readonly services: readonly string[];
 }
 
 export interface RemotesListed {
   readonly header: Header;
-  /** Of this cluster. */
+  /** The local cluster's name. */
   readonly clusterName: string;
   readonly remotes: readonly RemoteReport[];
-  /** The fallbacks by which calls leave this cluster now. */
+  /** The fallbacks that are currently diverting traffic. */
   readonly active: readonly FallbackReport[];
 }

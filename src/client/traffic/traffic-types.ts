@@ -1,11 +1,11 @@
 import type { CallOptions, Header, Instance, InstanceFilter, InstanceKey, ReadOptions } from '../types.ts';
 import type { FallbackReport } from './remote-types.ts';
 
-/** How the members find out whether an instance works. Bounds: proto/rollcall/v1/instance.proto. */
+/** How the members find out whether an instance works. Limits: proto/rollcall/v1/instance.proto. */
 export interface HealthCheck {
   /**
    * - `tcp`: the port accepts a connection.
-   * - `http`: the answer has a status from 200 to 399.
+   * - `http`: the response has a status from 200 to 399.
    * - `grpc`: the standard health service answers SERVING.
    * - `ttl`: the service calls `reportHealth`, at least every `intervalMs`.
    * - `host`: the machine answers, even if its port refuses the connection.
@@ -22,7 +22,7 @@ export interface HealthCheck {
   readonly method?: string | undefined;
   /** `http`: sent with the request. */
   readonly headers?: readonly { readonly name: string; readonly value: string }[] | undefined;
-  /** `http`: the same. */
+  /** `http`: the request body. */
   readonly body?: string | undefined;
   /** `grpc`: the service to ask for. Default: the server as a whole. */
   readonly grpcService?: string | undefined;
@@ -30,7 +30,7 @@ export interface HealthCheck {
   readonly host?: string | undefined;
   /** `http` and `grpc`: use TLS. The certificate is not checked. */
   readonly tls?: boolean | undefined;
-  /** With `tls`: the name to ask for. Default: `host`. */
+  /** With `tls`: the server name (SNI). Default: `host`. */
   readonly tlsName?: string | undefined;
   /** Default 10,000; `ttl`: how long the service may be silent, default 30,000. */
   readonly intervalMs?: number | undefined;
@@ -42,14 +42,13 @@ export interface HealthCheck {
   readonly fall?: number | undefined;
   /** The members change the status of the instance from `starting` to `up` once the check passes. */
   readonly awaitsPass?: boolean | undefined;
-  /** A persistent instance that fails for so long is deregistered. Default: never. */
+  /** A persistent instance that fails for this long is deregistered. Default: never. */
   readonly removeAfterMs?: number | undefined;
 }
 
 /**
- * Why a check fails: the port refuses connections, no answer came in time, there is no way to the address, the host
- * name has no address, the TLS handshake fails, the answer is none of its protocol, or it has a bad status. With `ttl`:
- * the service was silent for too long, or has reported a failure.
+ * Why a check fails: connection refused, timeout, no route to the address, DNS failure, TLS handshake failure, a
+ * response in the wrong protocol, or a bad status. With `ttl`: the service missed its deadline or reported a failure.
  */
 export type CheckFailure =
   | 'refused'
@@ -63,16 +62,16 @@ export type CheckFailure =
   | 'reported'
   | 'unrecognised';
 
-/** What an operator takes out: one instance, a version, a zone, or the whole service. */
+/** The target of a drain: one instance, a version, a zone, or the whole service. */
 export type DrainSelector =
   | { readonly id: string }
   | { readonly version: string }
   | { readonly zone: string }
   | { readonly all: true };
 
-/** Instances that an operator has taken out: they stay registered, and nobody calls them. */
+/** An operator's drain: the instances stay registered but receive no traffic. */
 export interface Drain {
-  /** Undefined: of a newer version. */
+  /** Undefined for a selector from a newer version. */
   readonly selector?: DrainSelector;
   readonly reason: string;
   /** Who did it. */
@@ -83,7 +82,7 @@ export interface Drain {
   readonly expiresMs: number;
 }
 
-/** What speaks against a call, besides the status that the instance reports. */
+/** Reasons not to call an instance, besides its own status. */
 export interface InstanceCondition {
   /** Why its check fails. Absent: it does not. */
   readonly failure?: CheckFailure;
@@ -100,9 +99,9 @@ export interface ResolveOptions extends ReadOptions {
   readonly protocol?: string | undefined;
   /** Your own zone: its instances come first. */
   readonly zone?: string | undefined;
-  /** At most so many instances. Default and maximum 1,000. */
+  /** At most this many instances. Default and maximum 1,000. */
   readonly limit?: number | undefined;
-  /** Who you are, any text: the same caller gets the same order. Default: each answer has another order. */
+  /** Any string that identifies you: the same caller gets the same order. Default: the order varies. */
   readonly caller?: string | undefined;
   /** Only matching instances. */
   readonly filter?: InstanceFilter | undefined;
@@ -118,22 +117,22 @@ export interface ResolvedEndpoint {
   readonly address: string;
   readonly port: number;
   readonly protocol: string;
-  /** Of the endpoint. */
+  /** The endpoint's name. */
   readonly name: string;
   readonly weight: number;
   readonly zone: string;
   readonly version: string;
-  /** Absent: this one. Otherwise `id` and `zone` begin with it, as in `eu/web-1`. */
+  /** The remote cluster; absent if local. It also prefixes `id` and `zone`, as in `eu/web-1`. */
   readonly cluster?: string;
 }
 
 export interface Resolved {
-  /** With `cluster`: `stale` if that does not answer, and its gateway if nothing is called directly there. */
+  /** Set with `cluster`: `stale` if it is unreachable, and its gateway if instances are not called directly. */
   readonly place?: { readonly cluster: string; readonly stale: boolean; readonly gateway: string };
   readonly header: Header;
   /** One per instance, the best first. */
   readonly endpoints: readonly ResolvedEndpoint[];
-  /** It has instances that only a failing check keeps out: no other is callable, or too few for the route. */
+  /** Includes instances with failing checks, because no others are callable, or too few for the route. */
   readonly degraded: boolean;
   /** False if the service is unknown: it has no instances, and the history has none either. */
   readonly known: boolean;
@@ -156,12 +155,12 @@ export interface InstanceReport {
     /** Since the last renewal, or since the present leader took over. */
     readonly ageMs: number;
   };
-  /** Of each member that checks it. */
+  /** One result per member that checks the instance. */
   readonly checks: readonly {
     readonly member: string;
     /** Since its last check. */
     readonly ageMs: number;
-    /** What it found last. One failure does not make the instance failing yet. */
+    /** The last check's failure. A single failure does not yet mark the instance as failing. */
     readonly failure?: CheckFailure;
     /** Why the member refuses to check the address; '': it does not. The instance counts as working. */
     readonly refused: string;
@@ -169,13 +168,13 @@ export interface InstanceReport {
 }
 
 export interface Explained {
-  /** Of the last page. */
+  /** The header of the last page. */
   readonly header: Header;
   /** False if the service is unknown. */
   readonly known: boolean;
   /** In byte order of their ids. */
   readonly instances: readonly InstanceReport[];
-  /** No instance is callable, and `resolve` returns those that only a failing check keeps out. */
+  /** No instance is callable, so `resolve` returns those excluded only by a failing check. */
   readonly degraded: boolean;
   /** All drains of the service, also those that cover no instance now. */
   readonly drains: readonly Drain[];

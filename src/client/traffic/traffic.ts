@@ -71,7 +71,7 @@ export async function explain(
     afterId = lastId;
     minRevision = Math.max(minRevision, header.revision);
   }
-  throw ClientError.badAnswer('a member', 'pages without an end');
+  throw ClientError.badAnswer('a member', 'endless pagination');
 }
 
 function fromReport(report: rollcall.v1.InstanceReport.$Properties): types.InstanceReport {
@@ -127,7 +127,7 @@ export async function reportHealth(send: SendOrder, options: types.ReportHealthO
   checkArguments.reportHealth('', options);
   const { failing = false, incarnation = 0, signal } = options;
   const request = withWholeNumbers({ key: toKey(options), failing, incarnation });
-  // A report is valid for a short time and harmless to repeat, so it needs none of the care for writes.
+  // A report is short-lived and idempotent, so it can be retried like a read.
   const { ttlMs } = await send('reportHealth', request, { write: false, signal });
   return { ttlMs };
 }

@@ -7,7 +7,7 @@ export function instanceKey(service: string, id: string): string {
   return `${service}/${id}`;
 }
 
-/** The key of an instance in a watch. That of a fallback has the instances of several clusters. */
+/** An instance's key in a watch. In a fallback watch, which spans clusters, it includes the cluster. */
 export function keyOfInstance({ elsewhere, id, service }: Instance): string {
   return instanceKey(
     elsewhere !== undefined && elsewhere.atLeast > 0 ? `${elsewhere.cluster}/${service}` : service,
@@ -30,7 +30,7 @@ export function applyBatch(set: Map<string, Instance>, batch: Pick<WatchBatch, '
  */
 export class BatchQueue {
   readonly #eventsMax: number;
-  /** As of the last batch that was put in. */
+  /** The instances as of the last queued batch. */
   readonly #latest = new Map<string, Instance>();
   #batches: WatchBatch[] = [];
   /** Invariant: the sum over #batches. */
@@ -51,7 +51,7 @@ export class BatchQueue {
   }
 
   /**
-   * Appends a batch, with the `from` that its reader expects. False if there is no room: the queue is dropped, and the
+   * Appends a batch, with the `from` that its reader expects. False on overflow: the queue is dropped, and the
    * watch must start again with a snapshot.
    */
   push(batch: WatchBatch): boolean {

@@ -17,7 +17,7 @@ const kinds = rollcall.v1.ConfigBatchKind;
 /** @internal */
 export type TableWatchesOptions = WatchStreamOptions;
 
-/** What is known of every record; only some tables number its versions. */
+/** Fields common to all records. Only some tables have versions. */
 type TableEntry = Pick<ConfigEntry, 'createRevision' | 'deleted' | 'modifyRevision'> & { readonly version?: number };
 
 /** A message of a watch. */
@@ -26,12 +26,12 @@ interface TableBatch<Entry> extends Pick<rollcall.v1.WatchConfigResponse, 'heade
 }
 
 /**
- * What is watched of a table, and how it is told.
+ * Describes a table watch: its request and how to decode its responses.
  * @internal
  */
 export interface WatchedTable<Entry extends TableEntry> {
   readonly method: MethodName;
-  /** What people call the entries. */
+  /** The name of the entries in error messages. */
   readonly noun: string;
   readonly request: (from: { readonly resumeRevision: number; readonly clusterId: string }) => Encoded;
   readonly decode: Decode<TableBatch<Entry>>;
@@ -40,17 +40,17 @@ export interface WatchedTable<Entry extends TableEntry> {
 
 /** @internal */
 export interface FollowOptions extends Pick<WatchConfigOptions, 'onInterrupted' | 'signal'> {
-  /** Told the age of each answer, also if nothing has changed. */
+  /** Receives the age of each response, even if nothing changed. */
   readonly onHeard?: (ageMs: number) => void;
 }
 
-/** As ConfigChange, of any table. */
+/** ConfigChange, generalised to any table. */
 interface TableChange<Entry> extends Omit<ConfigChange, 'changed' | 'entries'> {
   readonly entries: ReadonlyMap<string, Entry>;
   readonly changed: readonly Entry[];
 }
 
-/** One watch, and what it knows. */
+/** The state of one watch. */
 interface Watch<Entry extends TableEntry> extends FollowOptions {
   readonly table: WatchedTable<Entry>;
   readonly ended: AbortSignal;
@@ -90,7 +90,7 @@ export class TableWatches {
     const ended = new AbortController();
     const end = (): void => ended.abort();
     const signals = [this.#closed.signal, ...(signal === undefined ? [] : [signal])];
-    // Node warns from the eleventh listener on.
+    // Node warns above ten listeners.
     setMaxListeners(0, ...signals);
     for (const each of signals) each.addEventListener('abort', end);
     if (signals.some(({ aborted }) => aborted)) end();
@@ -102,7 +102,7 @@ export class TableWatches {
     }
   }
 
-  /** One stream after the other. */
+  /** Yields changes, reopening the stream after each failure. */
   async *#follow<Entry extends TableEntry>(watch: Watch<Entry>): AsyncGenerator<TableChange<Entry>, void> {
     const { clock, failFast, pool, random } = this.#options;
     const { ended, onInterrupted } = watch;
@@ -126,7 +126,7 @@ export class TableWatches {
     }
   }
 
-  /** One stream, until it breaks. */
+  /** Yields the changes from one stream until it breaks. */
   async *#read<Entry extends TableEntry>(watch: Watch<Entry>): AsyncGenerator<TableChange<Entry>, void> {
     const { idOf } = watch.table;
     let parts: Entry[] = [];
@@ -152,19 +152,19 @@ export class TableWatches {
   }
 }
 
-/** A change does not say when the record was created if the member has forgotten this version since. */
+/** Fills in the creation revision, which is missing if the member no longer has this version. */
 function withCreation<Entry extends TableEntry>({ entries, table }: Watch<Entry>, entry: Entry): Entry {
   if (entry.createRevision > 0) return entry;
   return { ...entry, createRevision: entries.get(table.idOf(entry))?.createRevision ?? 0 };
 }
 
-/** How a whole set differs from what was known. */
+/** Diffs a full snapshot against the known entries. */
 function replaced<Entry extends TableEntry>(
   { entries: known, table: { idOf } }: Watch<Entry>,
   parts: readonly Entry[],
   revision: number,
 ): Entry[] {
-  // What changed while the set was sent stands behind what was sent first.
+  // Entries that changed during the snapshot come later, so the last one wins.
   const last = new Map(parts.map((entry) => [idOf(entry), entry]));
   const present = [...last.values()].filter(({ deleted }) => !deleted);
   const gone = [...known.values()].filter((entry) => last.get(idOf(entry))?.deleted !== false);
@@ -176,7 +176,7 @@ function replaced<Entry extends TableEntry>(
   return [...deletions, ...present.filter(isNew)];
 }
 
-/** What one stream says, one message at a time, until it breaks or is ended here. */
+/** Yields one stream's messages until it breaks or is closed locally. */
 async function* batchesOf<Entry extends TableEntry>(
   { clock, pool }: TableWatchesOptions,
   { clusterId, ended, revision: resumeRevision, table }: Watch<Entry>,
@@ -184,7 +184,7 @@ async function* batchesOf<Entry extends TableEntry>(
   const member = pool.current;
   const { address } = member;
   const stream = member.stream(methods[table.method]);
-  /** The last one is why there are no more; undefined: the stream was ended here. */
+  /** Queued messages, ending with the error, or with undefined if the stream was closed locally. */
   const waiting: (Buffer | ClientError | undefined)[] = [];
   let waitingBytes = 0;
   let isOver = false;
@@ -199,8 +199,8 @@ async function* batchesOf<Entry extends TableEntry>(
   };
   const broken = (what: string): void =>
     stop(new ClientError('UNAVAILABLE', 'BROKEN', `${address} ${what}`, { address }));
-  const expect = (ms: number): Timer => clock.setTimer(ms, () => broken(`said nothing for ${ms} ms`), { unref: true });
-  // Another member may answer where this one is silent.
+  const expect = (ms: number): Timer => clock.setTimer(ms, () => broken(`sent nothing for ${ms} ms`), { unref: true });
+  // Use a shorter first timeout if there is another member to try.
   let silence = expect(pool.size > 1 ? clientLimits.watchFirstWordMs : clientLimits.watchSilenceMs);
   const end = (): void => stop();
   ended.addEventListener('abort', end);

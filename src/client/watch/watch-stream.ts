@@ -49,10 +49,10 @@ export class WatchStream implements WatchFeed {
   #isHeard = false;
   /** Consecutive streams without a message: busy members get more time. */
   #silentStreams = 0;
-  /** Consecutive breaks of short streams. A batch does not reset it: a broken member may send one. */
+  /** Consecutive failures of short-lived streams. A batch does not reset it: a broken member may send one. */
   #failures = 0;
-  /** Refused watches since the last batch, if there is only one member. */
-  #refusals = 0;
+  /** Rejected watches since the last batch, if there is only one member. */
+  #rejections = 0;
   readonly #useless: UselessAddresses;
   #closed = false;
 
@@ -185,7 +185,7 @@ export class WatchStream implements WatchFeed {
       this.#forget(watch);
       this.#refused(connection, watch, accepted);
     } else {
-      this.#refusals = 0;
+      this.#rejections = 0;
       this.#useless.clear();
       this.#judgeAge(connection, response);
     }
@@ -210,8 +210,8 @@ export class WatchStream implements WatchFeed {
     } else {
       // There is no other member: retries only this watch.
       watch.interrupted(error);
-      this.#refusals += 1;
-      const pauseMs = backoffMs(this.#refusals, error.retryAfterMs, this.#options.random);
+      this.#rejections += 1;
+      const pauseMs = backoffMs(this.#rejections, error.retryAfterMs, this.#options.random);
       this.#options.clock.setTimer(
         pauseMs,
         () => {
@@ -254,7 +254,7 @@ export class WatchStream implements WatchFeed {
     }
   }
 
-  /** How long the member may be silent. */
+  /** The stream's idle timeout. */
   get #silenceMsMax(): number {
     const { watchSilenceMs, watchFirstWordMs, progressIntervalMs } = clientLimits;
     const watches = [...this.#watches];
@@ -280,7 +280,7 @@ export class WatchStream implements WatchFeed {
       return;
     }
     if (!this.#isHeard) this.#silentStreams += 1;
-    this.#broken(connection, brokenBy(connection.member, `said nothing for ${Math.round(silentMs)} ms`));
+    this.#broken(connection, brokenBy(connection.member, `sent nothing for ${Math.round(silentMs)} ms`));
   }
 }
 

@@ -23,7 +23,7 @@ export interface WatchFeed {
 }
 
 /**
- * The effect of a response: it was taken, the watch has ended, or the watch must be created again.
+ * The outcome of handling a response: accepted, the watch ended, or the watch must be recreated.
  * @internal
  */
 export type Accepted = 'taken' | 'ended' | ClientError;
@@ -224,7 +224,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     if (this.#ended) return 'ended';
     if (response.kind === kinds.WATCH_BATCH_KIND_ENDED) return this.#acceptEnd(response, address);
     const kind = this.#kindOf(response);
-    const broken = kind === undefined ? `a batch of kind ${response.kind}` : this.#breach(kind, response);
+    const broken = kind === undefined ? `a batch of kind ${response.kind}` : this.#violation(kind, response);
     if (kind === undefined || broken !== undefined) return ClientError.badAnswer(address, broken ?? '');
     for (const message of response.events) {
       const event = fromEvent(message);
@@ -291,8 +291,8 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     return kind === kinds.WATCH_BATCH_KIND_PROGRESS ? 'progress' : undefined;
   }
 
-  /** How the response breaks the protocol. If accepted, changes could be lost or repeated. */
-  #breach(kind: WatchBatch['kind'], response: rollcall.v1.WatchResponse): string | undefined {
+  /** Returns the response's protocol violation, if any. Accepting it could lose or duplicate changes. */
+  #violation(kind: WatchBatch['kind'], response: rollcall.v1.WatchResponse): string | undefined {
     const { fromRevision, toRevision } = response;
     if (!Number.isSafeInteger(toRevision)) return `revision ${toRevision}`;
     const follows = kind === 'delta' || kind === 'progress';

@@ -54,7 +54,7 @@ export class WatchedSet {
     return this.#set.get(instanceKey(service, id));
   }
 
-  /** All of them as of `revision`, by `service/id`. The map is the set itself: it changes. */
+  /** All instances as of `revision`, by `service/id`. The map is live, not a copy. */
   get instances(): ReadonlyMap<string, Instance> {
     return this.#set;
   }
@@ -63,7 +63,7 @@ export class WatchedSet {
     return this.#revision;
   }
 
-  /** Maximum age of the set, ms: time since a member confirmed it, plus the age of that answer. Undefined: no set. */
+  /** The maximum age of the set, ms: the time since the last response, plus its age. Undefined before the first. */
   get ageMs(): number | undefined {
     return this.#asOfMs === undefined ? undefined : this.#clock.monotonicMs() - this.#asOfMs;
   }

@@ -65,12 +65,12 @@ describe('a misspelt option', () => {
     [
       'register',
       { instance: { ...instance, tag: ['blue'] }, lifetime },
-      'instance.tag: is no option; did you mean tags?',
+      'instance.tag: is not an option; did you mean tags?',
     ],
-    ['grantLease', { ttl: 10 }, 'ttl: is no option; did you mean ttlMs?'],
-    ['discover', { service: 'web', filter: { zone: 'a' } }, 'filter.zone: is no option; did you mean zones?'],
-    ['discover', { service: 'web', min_revision: 5 }, 'min_revision: is no option; did you mean minRevision?'],
-    ['deregister', { service: 'web', id: 'a', raeson: 'x' }, 'raeson: is no option; did you mean reason?'],
+    ['grantLease', { ttl: 10 }, 'ttl: is not an option; did you mean ttlMs?'],
+    ['discover', { service: 'web', filter: { zone: 'a' } }, 'filter.zone: is not an option; did you mean zones?'],
+    ['discover', { service: 'web', min_revision: 5 }, 'min_revision: is not an option; did you mean minRevision?'],
+    ['deregister', { service: 'web', id: 'a', raeson: 'x' }, 'raeson: is not an option; did you mean reason?'],
   ])('of %s is refused, with the right name: %j', async (method, given, message) => {
     const call = (client as unknown as Record<string, (given: unknown) => Promise<unknown>>)[method];
     await expect(call?.call(client, given)).rejects.toThrow(message);

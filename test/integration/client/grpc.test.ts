@@ -255,7 +255,7 @@ describe('register', () => {
     refuse({ ...grpc, experimental: { ...experimental, LeafLoadBalancer: Newer } }, tested);
     expect(() => register(grpc, {} as RollcallClient)).toThrow(/client: must be a RollcallClient/);
     expect(() => register(grpc, client, { policy: 'best' as 'random' })).toThrow(/policy: must be one of/);
-    expect(() => register(grpc, client, { keyFrom: 'user id' })).toThrow(/keyFrom: must be a name of metadata/);
+    expect(() => register(grpc, client, { keyFrom: 'user id' })).toThrow(/keyFrom: must be a metadata key/);
   });
 
   it('refuses targets without a service', async () => {

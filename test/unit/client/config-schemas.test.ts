@@ -49,7 +49,7 @@ it('refuses a schema with a type that no value can have', async () => {
   const properties = { type: { type: 'string' }, a: { type: ['integer', 'null'], default: { type: 'text' } } };
   expect(await check({ 'web/.schema': JSON.stringify({ properties }) })).toBe('');
   const told = await check({ '.schema': JSON.stringify({ properties: { a: { items: { type: 'text' } } } }) });
-  expect(told).toMatch(/^value: \.schema is no JSON Schema: "type" must be one of array, boolean,/);
+  expect(told).toMatch(/^value: \.schema is not a JSON Schema: "type" must be one of array, boolean,/);
 });
 
 it.each([
@@ -59,7 +59,7 @@ it.each([
   [{ 'web/retries': '0' }, 'value: web/retries: 0 is less than 1 (web/.schema)'],
   [{ 'web/timeout': '30' }, 'value: web/timeout: String does not match pattern (web/.schema)'],
   [{ 'web/limits': '{"cpu":"x"}' }, 'value: web/limits > cpu: must be of type number (web/.schema)'],
-  [{ 'web/retires': '3' }, 'value: web/retires: is no key of the schema (web/.schema)'],
+  [{ 'web/retires': '3' }, 'value: web/retires: is not allowed by the schema (web/.schema)'],
   [
     { 'web/debug': 'yes', 'web/db/url': 'abcd' },
     'value: web/debug: must be of type boolean (web/.schema); ' +
@@ -89,14 +89,14 @@ it('each schema beside and above a key counts', async () => {
   const schema = { properties: { 'db/url': false }, patternProperties: { '^web/': { maxLength: 1 } } };
   const { check } = checker({ '.schema': schema, 'web/.schema': schema });
   expect(await check({ 'web/db/url': 'xy' })).toBe(
-    'value: web/db/url: String is too long (2 > 1) (.schema); web/db/url: is no key of the schema (web/.schema)',
+    'value: web/db/url: String is too long (2 > 1) (.schema); web/db/url: is not allowed by the schema (web/.schema)',
   );
 });
 
 it('a schema that is none is refused, and lets nothing pass', async () => {
   const { check } = checker({ 'web/.schema': '{', 'api/.schema': { $ref: 'http://127.0.0.1/x' } });
-  expect(await check({ 'db/.schema': '{"properties":' })).toMatch(/^value: db\/\.schema is no JSON Schema: /);
-  expect(await check({ 'db/.schema': '[]' })).toBe('value: db/.schema is no JSON Schema: it must be an object');
+  expect(await check({ 'db/.schema': '{"properties":' })).toMatch(/^value: db\/\.schema is not a JSON Schema: /);
+  expect(await check({ 'db/.schema': '[]' })).toBe('value: db/.schema is not a JSON Schema: it must be an object');
   expect(await check({ 'db/.schema': JSON.stringify(web) })).toBe('');
   expect(await check({ 'web/a': '1' })).toMatch(/^value: web\/\.schema cannot be used: /);
   expect(await check({ 'api/a': '1' })).toMatch(/^value: api\/\.schema cannot be used: Unresolved \$ref/);
