@@ -9,7 +9,7 @@ export interface CallerTokens {
   readonly files: RereadFiles<unknown>;
 }
 
-/** Knows callers by the tokens in their files. Rejects if a file cannot be read, or holds no token. */
+/** Loads the callers' token files. Rejects if a file is unreadable or has no token. */
 export async function openCallers(
   { anonymous, callers: settings }: Pick<GatewayConfig, 'anonymous' | 'callers'>,
   options: Omit<RereadOptions<unknown>, 'read'>,
@@ -33,7 +33,7 @@ export async function openCallers(
   return { callers, files };
 }
 
-/** One a line: while a token is replaced, its caller may send the former one or the next one. */
+/** Reads one token per line, so that both the old and the new token work during rotation. */
 async function tokensIn(file: string): Promise<readonly string[]> {
   const tokens = (await readFile(file, 'utf8')).split('\n').map((line) => line.trim());
   const found = tokens.filter((token) => token !== '');

@@ -21,7 +21,7 @@ import { tracingSchema } from '../daemon/config/tracing-config.ts';
 
 const example = 'cluster-configs/gateway.yaml';
 const rateMax = 1_000_000;
-/** As many as a client accepts. */
+/** Matches the client's limit. */
 const serversMax = 64;
 
 /** 0: no limit. */
@@ -91,7 +91,7 @@ export async function loadGatewayConfig(
   return gatewayConfigOf(await readConfigText(path, workingDirectory, example), path, workingDirectory, environment);
 }
 
-/** The same from the text of a file. */
+/** Parses and validates the text of a configuration file. */
 export function gatewayConfigOf(
   text: string,
   path: string,
@@ -113,7 +113,7 @@ export function gatewayConfigOf(
     refuse(['callers'], 'is missing; name callers with their token files, or write `anonymous: true`');
   }
   if ((config.tls.certificate === '') !== (config.tls.key === '')) refuse(['tls'], 'needs both certificate and key');
-  // Relative to the file, so that a folder with all of them can be moved.
+  // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
   const absolute = (each: string): string => (each === '' ? '' : resolve(folder, expandPath(each, environment)));
   const { ca, certificate, key, servers, tokenFile } = config.registry;

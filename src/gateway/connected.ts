@@ -3,7 +3,7 @@ import { retryBounds } from '../base/balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { forgive } from '../client/resolve/forgiving-socket.ts';
 
-/** Calls `begin` once a call has its own connection. The call fails if that takes too long: the host may be gone. */
+/** Calls `begin` once the request's socket is connected. Fails the request on a connect timeout. */
 export function whenConnected(upstream: ClientRequest, clock: Clock, begin: () => void): void {
   upstream.once('socket', (socket) => {
     forgive(socket, clock);

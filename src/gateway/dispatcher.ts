@@ -6,27 +6,27 @@ import type { OpenAnswer, Prepare, Send } from './http/instance-answer.ts';
 import { InstanceProblem, Problem, soon } from './problem.ts';
 import { readBody } from './http/request-body.ts';
 
-/** What callers can make the gateway hold by calls to all instances of a service. */
+/** Resource limits for dispatches: requests that fan out to all instances of a service. */
 export const dispatchBounds = {
-  /** Such calls at the same time. */
+  /** Concurrent dispatches. */
   dispatchesMax: 16,
-  /** Instances that one of them calls at the same time. */
+  /** Concurrent requests per dispatch. */
   callsMax: 32,
   answerBytesMax: 1024 * 1024,
-  /** Of all answers to one of them. */
+  /** The total response size per dispatch. */
   answersBytesMax: 16 * 1024 * 1024,
 } as const;
 
-/** Why an instance has no answer. */
+/** An instance that returned no usable response. */
 export interface Failure {
   readonly id: string;
   readonly error: string;
-  /** If it has answered with a status of gRPC: the one of HTTP that says the same. */
+  /** The HTTP equivalent of `grpcStatus`. */
   readonly status?: number;
   readonly grpcStatus?: string;
 }
 
-/** What one instance said. */
+/** One instance's response. */
 export interface Answer extends Omit<OpenAnswer, 'body'> {
   readonly id: string;
   readonly body: Buffer;
@@ -40,13 +40,13 @@ export interface Dispatch {
   readonly response: ServerResponse;
   readonly endpoints: readonly ResolvedEndpoint[];
   readonly prepare: Prepare;
-  /** What the caller may know about a failed connection to an instance. */
+  /** Describes a connection failure, redacted as needed for the caller. */
   readonly describeFailure: (id: string, error: Error) => string;
-  /** For all calls together. */
+  /** The timeout for the whole dispatch. */
   readonly timeoutMs: number;
 }
 
-/** Sends the same call to every instance, and gathers the answers. */
+/** Sends the same request to every instance and collects the responses. */
 export class Dispatcher {
   readonly #clock: Clock;
   #running = 0;
@@ -55,11 +55,11 @@ export class Dispatcher {
     this.#clock = clock;
   }
 
-  /** One answer for each endpoint, in the same order. Rejects with Problem if nothing was called. */
+  /** One result for each endpoint, in the same order. Rejects with Problem if nothing was called. */
   async call(dispatch: Dispatch): Promise<readonly InstanceAnswer[]> {
     const { dispatchesMax } = dispatchBounds;
     if (this.#running === dispatchesMax) {
-      throw new Problem(503, `${dispatchesMax} calls to all instances are under way, the maximum; try again`, soon);
+      throw new Problem(503, `${dispatchesMax} calls to all instances are in flight, the maximum; try again`, soon);
     }
     this.#running += 1;
     try {
@@ -83,7 +83,7 @@ class Round {
     this.#dispatch = dispatch;
     this.#body = body;
     this.#clock = clock;
-    // Each call listens, and Node warns from the eleventh listener on.
+    // Each request adds a listener, and Node warns above ten.
     setMaxListeners(0, this.#end.signal);
   }
 
@@ -112,7 +112,7 @@ class Round {
     } catch (error) {
       const isRefused = error instanceof Problem && (error.status < 500 || error.status === 501);
       if (isRefused && !signal.aborted) throw error;
-      // The instances do not answer, which is told of each.
+      // The instances are not responding: report the error for each one.
       return () => Promise.reject(error as Error);
     }
   }
@@ -148,8 +148,8 @@ class Round {
       if (!isTooLarge && this.#bytes <= answersBytesMax) continue;
       this.#bytes -= bytes;
       const [what, max] = isTooLarge
-        ? ['its answer has', answerBytesMax]
-        : ['all answers together have', answersBytesMax];
+        ? ['its response has', answerBytesMax]
+        : ['all responses together have', answersBytesMax];
       throw new Error(`${what} more than ${max} bytes`);
     }
     return Buffer.concat(chunks);

@@ -6,10 +6,10 @@ import { fromGatewayHeader, tokenHeader } from './headers.ts';
 import { Problem } from './problem.ts';
 import { RereadFiles, type RereadOptions } from './reread-files.ts';
 
-/** What a call to the gateway of another cluster needs. */
+/** The headers and CA for a request to a remote cluster's gateway. */
 export interface FarLeg {
   readonly headers: Readonly<Record<string, string>>;
-  /** PEM; undefined: the authorities of Node. */
+  /** PEM; undefined: Node's default CAs. */
   readonly ca: string | undefined;
 }
 

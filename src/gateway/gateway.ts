@@ -38,9 +38,9 @@ export interface GatewayOptions {
   readonly random: Random;
   readonly onCall: (report: CallReport) => void;
   readonly onFault: (error: unknown) => void;
-  /** A changed file cannot be used, so its former content still counts. */
+  /** Called if a changed file is invalid. Its previous content stays in use. */
   readonly onRefused: (error: unknown) => void;
-  /** The collector of spans fails. Default: nobody is told. */
+  /** Called if the span collector fails. Default: ignored. */
   readonly onWarning?: (message: string, error: unknown) => void;
 }
 
@@ -116,7 +116,7 @@ export class Gateway {
     return { port, metricsPort: await this.#http.start(config.metrics.host, config.metrics.port) };
   }
 
-  /** Resolves once the instances of all services are known, or have taken too long: others may be there. */
+  /** Waits for the instances of all services, with a timeout so that one service cannot block the others. */
   async #known(resolvers: readonly ServiceResolver[]): Promise<void> {
     const all = Promise.allSettled(resolvers.map((resolver) => resolver.ready()));
     await new Promise<void>((resolve) => {
@@ -144,7 +144,7 @@ export class Gateway {
     });
     await Promise.all([served, this.#http?.stop(graceMs)]);
     timer.cancel();
-    // The server closes before the connections that were cut, and their calls are reported behind them.
+    // The server closes before the destroyed sockets do, and their calls are reported after that.
     await Promise.all([...this.#sockets].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
     await nextTurn(clock);
     for (const files of this.#files) files.close();
@@ -182,7 +182,7 @@ export class Gateway {
     const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.answer(...call) });
     hold(http2, 'session', this.#sessions);
     openDoor({ http1, http2, clock, certificate });
-    // The door takes all listeners away that were there before.
+    // Must come after the protocol multiplexer, which removes existing listeners.
     hold(http1, 'connection', this.#sockets);
     return new Promise((resolve, reject) => {
       http1.once('error', reject);
@@ -198,7 +198,7 @@ export class Gateway {
         const resolver = this.#client.resolver(name, { ...resolverOptions(settings), viaGateways: true });
         const gate = new RateLimit(callsPerSecond || Infinity, clock);
         const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, legOf };
-        // An instance may speak both, at two ports.
+        // An instance may serve both HTTP and gRPC, on different ports.
         const onChange = (): void => calls.update();
         const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], viaGateways: true, onChange };
         const grpcResolver = this.#client.resolver(name, grpcOptions);
@@ -210,17 +210,17 @@ export class Gateway {
   }
 }
 
-/** A gateway can work once it knows its services; later it goes on with what it knows. */
+/** A gateway is healthy once all services have loaded. After that it can serve from its cache. */
 function healthOf(services: ReadonlyMap<string, ServedService>): {
   readonly serving: boolean;
   readonly message: string;
 } {
   const unknown = [...services.values()].find(({ resolver }) => resolver.ageMs === undefined);
   if (unknown === undefined) return { serving: true, message: 'serving' };
-  return { serving: false, message: `the registry has not said yet which instances ${unknown.name} has` };
+  return { serving: false, message: `the registry has not yet returned the instances of ${unknown.name}` };
 }
 
-/** Keeps what the server opens in the set until it closes. */
+/** Tracks a server's sockets or sessions in the set until they close. */
 function hold<Kind extends EventEmitter>(server: EventEmitter, event: string, held: Set<Kind>): void {
   server.on(event, (opened: Kind) => {
     held.add(opened);
@@ -237,7 +237,7 @@ async function usable<Content>(key: string, opened: Promise<Content>): Promise<C
   }
 }
 
-/** Of services that name their proto files. */
+/** Loads the types of services that have `protoFiles`. */
 async function typesOf({ services }: GatewayConfig): Promise<ReadonlyMap<string, FileRegistry>> {
   const named = Object.entries(services).filter(([, { protoFiles }]) => protoFiles.length > 0);
   if (named.length === 0) return new Map();

@@ -7,13 +7,13 @@ import { outsideOf } from './listener/proxies.ts';
 /** By lower-case names. */
 export type Headers = Record<string, string | string[] | undefined>;
 
-/** In which callers send their token; never forwarded. */
+/** The header with the caller's token; never forwarded. */
 export const tokenHeader = 'rollcall-token';
 
-/** In which the gateway of another cluster names the service. Such a call goes to no further cluster. */
+/** The header in which a remote gateway names the service. Such requests never go on to a third cluster. */
 export const fromGatewayHeader = 'rollcall-from-gateway';
 
-/** They concern one connection, not the call (RFC 9110, 7.6.1). */
+/** Headers that apply to a single connection (RFC 9110, 7.6.1). */
 export const hopByHop: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
@@ -25,7 +25,7 @@ export const hopByHop: ReadonlySet<string> = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-/** Those, and what is replaced or for the gateway alone. Node has already answered `expect`. */
+/** Hop-by-hop headers, and those that the gateway replaces or consumes. Node has already handled `expect`. */
 const notForwarded: ReadonlySet<string> = new Set([
   ...hopByHop,
   tokenHeader,
@@ -38,7 +38,7 @@ const notForwarded: ReadonlySet<string> = new Set([
   'x-forwarded-proto',
 ]);
 
-/** Without what concerns only the connection over which they came. */
+/** Removes hop-by-hop headers. */
 export function endToEnd(headers: IncomingHttpHeaders): Headers {
   return without(hopByHop, headers);
 }
@@ -47,7 +47,7 @@ function without(dropped: ReadonlySet<string>, headers: IncomingHttpHeaders): He
   const named = connectionOptions(headers);
   const kept: Headers = {};
   for (const name of Object.keys(headers)) {
-    // HTTP/2 has the request line among its headers.
+    // Also drop HTTP/2 pseudo-headers.
     if (!dropped.has(name) && !named.includes(name) && !name.startsWith(':')) kept[name] = headers[name];
   }
   return kept;
@@ -56,7 +56,7 @@ function without(dropped: ReadonlySet<string>, headers: IncomingHttpHeaders): He
 /** Headers that `Connection` names belong to the connection as well. */
 function connectionOptions({ connection }: IncomingHttpHeaders): readonly string[] {
   if (connection === undefined) return [];
-  // Instances may say it twice.
+  // Instances may send the header twice.
   return [connection].flat().flatMap((each) => each.split(',').map((name) => name.trim().toLowerCase()));
 }
 
@@ -66,12 +66,12 @@ export interface Forwarded {
   /** Name of this gateway in `Via`. */
   readonly pseudonym: string;
   readonly isSecure: boolean;
-  /** What instances get as `Host`; '': their address. */
+  /** The `Host` header sent to instances; '': their address. */
   readonly host: string;
   readonly trustedProxies: readonly Network[];
 }
 
-/** What an instance gets in place of the headers of the caller. */
+/** Builds the headers of the upstream request. */
 export function headersFor(
   request: IncomingMessage,
   { address, port }: Pick<ResolvedEndpoint, 'address' | 'port'>,

@@ -33,7 +33,7 @@ export class InstanceConnections {
     return made.ready;
   }
 
-  /** Closes connections to all others, once their calls have ended. */
+  /** Closes connections to all other instances once their calls finish. */
   keep(instances: readonly Address[]): void {
     const kept = new Set(instances.map(addressOf));
     for (const [address, connection] of this.#byAddress) {
@@ -43,14 +43,14 @@ export class InstanceConnections {
     }
   }
 
-  /** Ends calls, too. */
+  /** Closes all connections, aborting calls in flight. */
   close(): void {
     for (const connection of this.#byAddress.values()) connection.destroy();
   }
 }
 
 export class InstanceConnection {
-  /** Resolves with this connection once it is there. */
+  /** Resolves once connected. */
   readonly ready: Promise<this>;
   readonly #address: string;
   readonly #socket: Socket;
@@ -85,13 +85,13 @@ export class InstanceConnection {
     this.ready.catch(() => undefined);
   }
 
-  /** The instance has neither left nor as many calls as it takes on one connection. */
+  /** The connection is open and below the instance's concurrent stream limit. */
   get takesCalls(): boolean {
     const { closed, destroyed, remoteSettings } = this.#session;
     return !closed && !destroyed && this.#calls < (remoteSettings.maxConcurrentStreams ?? Infinity);
   }
 
-  /** The connection has ended: what its calls have not heard yet never comes. */
+  /** The connection has ended, so its calls receive no more data. */
   get isLost(): boolean {
     const { closed, destroyed } = this.#session;
     // The session ends before its socket if the instance does not speak HTTP/2.

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import { TokenBucket } from '../base/limits/token-bucket.ts';
 import { Problem, soon } from './problem.ts';
 
-/** Who may call, and how often. */
+/** A caller and its rate limit. */
 export interface Caller {
   /** For the log and the metrics; `anonymous` without a token. */
   readonly name: string;
@@ -11,12 +11,12 @@ export interface Caller {
   readonly gate: RateLimit;
 }
 
-/** Lets so many calls through each second, and as many at once. */
+/** Limits calls per second, with a burst of the same size. */
 export class RateLimit {
   readonly #perSecond: number;
   readonly #bucket: TokenBucket;
 
-  /** @param perSecond Infinity: all. */
+  /** @param perSecond Infinity: no limit. */
   constructor(perSecond: number, clock: Clock) {
     this.#perSecond = perSecond;
     this.#bucket = new TokenBucket(perSecond, clock);
@@ -29,7 +29,7 @@ export class RateLimit {
   }
 }
 
-/** Knows callers by their tokens. It keeps only hashes: comparing them tells nothing about a token. */
+/** Looks up callers by token. Stores only hashes, so that comparisons leak nothing about a token. */
 export class KnownCallers {
   #byHash: ReadonlyMap<string, Caller> = new Map();
   readonly #anonymous: Caller | undefined;
@@ -40,7 +40,7 @@ export class KnownCallers {
     this.#anonymous = anonymous;
   }
 
-  /** From now on, these tokens count and no others. */
+  /** Replaces all valid tokens. */
   replace(byToken: ReadonlyMap<string, Caller>): void {
     this.#byHash = new Map([...byToken].map(([token, caller]) => [hashOf(token), caller]));
   }
@@ -50,7 +50,7 @@ export class KnownCallers {
     const caller = token === undefined ? this.#anonymous : this.#byHash.get(hashOf(token));
     if (caller !== undefined) return caller;
     const problem = token === undefined ? 'this gateway needs a token' : 'this gateway does not know the token';
-    // Java's standard client takes a 401 without a scheme for a broken answer.
+    // Java's standard client treats a 401 without an authentication scheme as malformed.
     const headers = { 'www-authenticate': 'Rollcall-Token' };
     throw new Problem(401, `${problem}; send yours in the header or metadata rollcall-token`, headers);
   }

@@ -3,10 +3,10 @@ import { httpStatuses } from '../base/net/http-statuses.ts';
 import type { ClientCode, ClientError } from '../client/client-error.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
 
-/** A call that the gateway refuses or cannot forward, with what to do next. */
+/** The error for a request that the gateway rejects or cannot forward, with advice for the caller. */
 export class Problem extends Error {
   readonly status: number;
-  /** Of the answer, by lower-case names. */
+  /** Response headers, by lower-case name. */
   readonly headers: Readonly<Record<string, string>>;
   /** Further members of the problem details. */
   readonly more: object;
@@ -31,25 +31,25 @@ export class InstanceProblem extends Problem {
   }
 }
 
-/** Of an instance that has had all its time. */
+/** The error for a response timeout. */
 export function lateError(): Error {
   return Object.assign(new Error('no answer in time'), { code: 'TIMEOUT' });
 }
 
-/** For what has passed in a moment. */
+/** Headers for transient errors. */
 export const soon = { 'retry-after': '1' } as const;
 
-/** Any other error of the registry may pass. Callers of /register know a failed precondition as a conflict. */
+/** Permanent registry errors; all others may be transient. /register reports a failed precondition as a conflict. */
 const lasting: Partial<Record<ClientCode, number>> = {
   INVALID_ARGUMENT: httpStatuses.INVALID_ARGUMENT,
   PERMISSION_DENIED: httpStatuses.PERMISSION_DENIED,
   FAILED_PRECONDITION: httpStatuses.ABORTED,
   ABORTED: httpStatuses.ABORTED,
 };
-/** What callers know by the same name as the registry. */
+/** Fields with the same name in the gateway and the registry. */
 const knownFields = /\b(address|id|metadata|port|protocol|tags|ttl|version|weight|zone)/;
 
-/** What the registry has refused, with the field as callers of the gateway know it. */
+/** Converts a registry error, using the gateway's name for the field. */
 export function problemOfRegistry({ code, field = '', message, retryAfterMs }: ClientError): Problem {
   const known = knownFields.exec(field)?.[1];
   const text = known !== undefined && message.startsWith(`${field}:`) ? known + message.slice(field.length) : message;

@@ -9,15 +9,15 @@ export interface RereadOptions<Content> {
   readonly onRefused: (error: unknown) => void;
 }
 
-/** How often the files are read, ms: nothing else tells of a change on every file system. */
+/** The polling interval, ms. Only polling detects changes on every file system. */
 const lookEveryMs = 5_000;
 
-/** What is in some files. Changed files are used without a restart. */
+/** Holds the content of some files, and reloads it when they change. */
 export class RereadFiles<Content> {
   readonly #options: RereadOptions<Content>;
   readonly #listeners: (() => void)[] = [];
   #content: Content;
-  /** The problem that was told last. */
+  /** The last reported error. */
   #told = '';
   #timer: Timer | undefined;
 
@@ -57,7 +57,7 @@ export class RereadFiles<Content> {
       }
       this.#told = '';
     } catch (error) {
-      // Half of the files may be new: the next look finds the rest.
+      // The files may be only partly updated; the next poll picks up the rest.
       if (this.#told !== String(error)) this.#options.onRefused(error);
       this.#told = String(error);
     }

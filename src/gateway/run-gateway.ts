@@ -16,7 +16,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
   letPoolRest();
   const clock = new SystemClock();
   const log = openLog({ level: 'info', format: 'auto', memberId: 'gateway', clock });
-  // Reports of calls hold nothing that is to be hidden, and looking for it in each would cost more than its line.
+  // Call reports contain no secrets, and redaction would cost more than writing the line.
   const accessLog = new AccessLog(log.logger.child({}, { redact: [] }), clock);
   const gateway = new Gateway({
     config,
@@ -28,7 +28,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
     onRefused: (error) =>
       log.logger.error(
         { err: error },
-        'a changed file cannot be used; its former content counts until it is corrected',
+        'a changed file cannot be used; its previous content stays in use until it is corrected',
       ),
   });
   try {

@@ -10,10 +10,10 @@ import type { FormFields } from './routes/form-fields.ts';
 
 /** Parameters that say which instances of a service a caller wants. */
 export const conditionNames = ['version', 'protocol', 'zone', 'tag', 'meta.'] as const;
-/** How long the registry may take to name the instances, ms. */
+/** The timeout for loading instances from the registry, ms. */
 const knownMsMax = 5_000;
 
-/** What is asked for, as a key for its resolver. */
+/** A query, used as the cache key of its resolver. */
 interface Wanted {
   readonly service: string;
   readonly protocol: string;

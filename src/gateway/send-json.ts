@@ -11,7 +11,7 @@ export function send(response: ServerResponse, status: number, type: string, bod
   response.writeHead(status, { 'content-type': type, 'content-length': body.length }).end(body);
 }
 
-/** Problem details, as RFC 9457 has them. */
+/** Sends RFC 9457 problem details. */
 export function sendProblem(response: ServerResponse, problem: Problem): void {
   const { headers, message, more, status } = problem;
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);

@@ -12,21 +12,21 @@ export interface PlainTarget {
 
 export interface ServiceTarget {
   readonly service: string;
-  /** What the instance gets, with the query. */
+  /** The upstream path, including the query. */
   readonly path: string;
   /** The part of the path that named the service. */
   readonly prefix: string;
 }
 
 /**
- * Finds out what a request line asks for: `/SERVICE/path`, `/service/SERVICE/path` or a plain route.
+ * Parses a request target: `/SERVICE/path`, `/service/SERVICE/path` or a built-in route.
  *
  * @param named The service, if the gateway of another cluster has named it: the path is then that for the instance.
  * @throws Problem 400 or 404
  */
 export function targetOf(url: string, named?: string | readonly string[]): PlainTarget | ServiceTarget {
   if (typeof named === 'string') return serviceAt(named, url, '');
-  // Callers that take the gateway for their proxy send the whole address.
+  // Callers that use the gateway as a forward proxy send an absolute URL.
   const path = url.replace(/^https?:\/\/[^/?]*/i, '');
   const [, first = '', rest = ''] = /^\/([^/?]*)(.*)$/.exec(path) ?? [];
   const name = decoded(first);

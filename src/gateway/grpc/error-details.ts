@@ -2,10 +2,10 @@ import { fromJson, type JsonObject } from '@bufbuild/protobuf';
 import { file_google_protobuf_duration, FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { typesIn } from '../../daemon/http/descriptors.ts';
 
-/** A field: its name for a text, otherwise with its type. `[]` after the name: a list. */
+/** A string field's name, or a name and a type. The suffix `[]` marks a repeated field. */
 type Field = string | readonly [name: string, type: string];
 
-/** Fields have their numbers in this order. */
+/** Fields are numbered in the given order. */
 function message(name: string, fields: readonly Field[], nestedType: readonly JsonObject[] = []): JsonObject {
   const field = fields.map((each, i): JsonObject => {
     const [label, typeName] = typeof each === 'string' ? [each] : each;
@@ -49,5 +49,5 @@ const file = fromJson(FileDescriptorProtoSchema, {
   ],
 });
 
-/** What services of all languages add to a status. Servers know these types, but seldom by server reflection. */
+/** The standard google.rpc error details, which servers rarely expose through reflection. */
 export const errorDetails = typesIn([file, file_google_protobuf_duration.proto]);

@@ -1,5 +1,5 @@
-// JSON.parse rounds numbers of more than 15 digits, such as the ids of some databases. Here they are kept as they were
-// written, in texts with a mark that no sensible text begins with.
+// JSON.parse rounds numbers of more than 15 digits, such as some database ids. This module preserves them as strings
+// with a prefix that no ordinary string has.
 
 const mark = '\0number:';
 const textsAndLongNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]{15,}/g;
@@ -12,7 +12,7 @@ export function parseExactly(text: string): unknown {
   return JSON.parse(text.replace(textsAndLongNumbers, (part) => (part.startsWith('"') ? part : markedText(part))));
 }
 
-/** The number that `parseExactly` has kept in this text; undefined: it is a text. */
+/** Returns the number that `parseExactly` preserved in this string; undefined for an ordinary string. */
 export function writtenNumber(text: string): string | undefined {
   return text.startsWith(mark) ? text.slice(mark.length) : undefined;
 }
@@ -21,7 +21,7 @@ function markedText(number: string): string {
   return JSON.stringify(mark + number);
 }
 
-/** Writes what `parseExactly` has read, or any other value. */
+/** Serialises a value, restoring the numbers that `parseExactly` preserved. */
 export function writeExactly(value: unknown): string {
   return JSON.stringify(value).replace(markedNumbers, '$1');
 }

@@ -14,16 +14,16 @@ import { statusIn } from './grpc-status.ts';
 
 const { NGHTTP2_CANCEL, NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 
-/** What is kept of a request until its answer begins: an instance that stops refuses calls that were sent to it. */
+/** Request bytes buffered for a retry until the response starts: a stopping instance rejects calls already sent. */
 export const keptBytesMax: number = 64 * 1024;
 
 export interface GrpcCall {
   /** With `:path`. */
   readonly headers: OutgoingHttpHeaders;
   readonly body: Readable;
-  /** Aborted: the caller has left. */
+  /** Aborted when the caller disconnects. */
   readonly signal: AbortSignal;
-  /** Default: no gateway of another cluster gets it. */
+  /** Default: the call is not sent to remote gateways. */
   readonly wish?: Pick<PickOptions, 'reach'>;
   /** Default: any instance of the service. */
   readonly resolver?: CalledService['resolver'];
@@ -32,11 +32,11 @@ export interface GrpcCall {
 
 /** An instance has ended a call without a status. */
 export class ResetByInstance extends Error {
-  /** Of HTTP/2. */
+  /** The HTTP/2 error code. */
   readonly code: number;
 
   constructor(code: number) {
-    super(`the instance has reset the call with code ${code} of HTTP/2`);
+    super(`the instance reset the call with HTTP/2 error code ${code}`);
     this.code = code;
   }
 }
@@ -46,7 +46,7 @@ export class GrpcCalls {
   readonly #service: CalledService;
   readonly #connections: InstanceConnections;
   #instances = '';
-  /** Rises when instances have come or gone. */
+  /** Incremented when instances are added or removed. */
   generation = 0;
 
   constructor(service: CalledService, clock: Clock) {
@@ -55,8 +55,8 @@ export class GrpcCalls {
   }
 
   /**
-   * Resolves when an instance has begun to answer. A call goes to another one only if it was never sent, or if the
-   * instance says that it has not looked at it. Rejects with Problem or ResetByInstance.
+   * Resolves when a response starts. Retries on another instance only if the call was never sent, or the instance
+   * reports that it did not process it. Rejects with Problem or ResetByInstance.
    */
   async begin(call: GrpcCall): Promise<GrpcAnswer> {
     const { budget, name } = this.#service;
@@ -67,7 +67,7 @@ export class GrpcCalls {
       const server = attempts.next();
       const outcome = await this.#attempt(server, call, request);
       if (outcome instanceof GrpcAnswer) return outcome;
-      if (call.signal.aborted) throw new Problem(499, 'the caller has left');
+      if (call.signal.aborted) throw new Problem(499, 'the caller disconnected');
       const { error, isUntouched } = outcome;
       const problem = new InstanceProblem(503, name, server, error);
       if (isUntouched && request.isWhole && attempts.takeRetry(problem.code)) continue;
@@ -75,7 +75,7 @@ export class GrpcCalls {
     }
   }
 
-  /** The registry says something new about the instances. */
+  /** Called when the service's instances change. */
   update(): void {
     const { endpoints, reachable = endpoints } = this.#service.resolver;
     this.#connections.keep(reachable);
@@ -103,7 +103,7 @@ export class GrpcCalls {
     }
     if (call.signal.aborted) {
       server.done();
-      return { error: new Error('the caller has left'), isUntouched: true };
+      return { error: new Error('the caller disconnected'), isUntouched: true };
     }
     const stream = connection.call(leg ? { ...call.headers, ...leg.headers } : call.headers);
     const left = (): void => stream.close(NGHTTP2_CANCEL);
@@ -125,26 +125,26 @@ export class GrpcCalls {
       return answer;
     }
     const isUntouched = stream.rstCode === NGHTTP2_REFUSED_STREAM;
-    const error = answer.isLost ? new Error('the connection broke off') : new ResetByInstance(stream.rstCode);
+    const error = answer.isLost ? new Error('the connection was lost') : new ResetByInstance(stream.rstCode);
     return { error, isUntouched };
   }
 }
 
 interface Failure {
   readonly error: Error;
-  /** The instance has not looked at the call. */
+  /** The instance did not process the call. */
   readonly isUntouched: boolean;
 }
 
-/** What an instance answers to one call. */
+/** An instance's response to one call. */
 export class GrpcAnswer {
   readonly stream: ClientHttp2Stream;
   readonly begun: Promise<void>;
-  /** Resolves when nothing more comes. */
+  /** Resolves when the stream closes. */
   readonly ended: Promise<void>;
-  /** Undefined: it has not begun. */
+  /** Undefined until the response starts. */
   headers: OutgoingHttpHeaders | undefined;
-  /** Undefined: they have not come. They are the headers if there is no message. */
+  /** Undefined until they arrive. Same as `headers` for a trailers-only response. */
   trailers: OutgoingHttpHeaders | undefined;
   isLost = false;
 
@@ -169,7 +169,7 @@ export class GrpcAnswer {
     });
   }
 
-  /** The instance could not take the call, or broke it off. */
+  /** The instance was unavailable or aborted the call. */
   get isFailure(): boolean {
     const { isLost, stream, trailers } = this;
     if (trailers !== undefined) return statusIn(trailers)?.code === 'UNAVAILABLE';
@@ -177,20 +177,20 @@ export class GrpcAnswer {
   }
 }
 
-/** Metadata as it came: Node joins entries of the same name, and clients of other languages would notice. */
+/** Preserves repeated metadata entries. Node joins them, which clients in other languages would notice. */
 export function metadataOf(headers: IncomingHttpHeaders, raw: readonly string[]): OutgoingHttpHeaders {
   const metadata: OutgoingHttpHeaders = {};
   for (let i = 0; i < raw.length; i += 2) {
     const [name = '', value = ''] = [raw[i], raw[i + 1]];
     const before = metadata[name];
     if (before === undefined) metadata[name] = value;
-    // Of some headers Node takes the first alone, and sends no second one.
+    // For some headers, Node keeps only the first value and cannot send a second.
     else if (before !== headers[name]) metadata[name] = [before, value].flat() as string[];
   }
   return metadata;
 }
 
-/** The messages of a caller. Their beginning is kept until an instance answers. */
+/** A caller's request stream. Its start is buffered for retries until an instance responds. */
 class Request {
   readonly #source: Readable;
   #kept: Buffer[] | undefined = [];

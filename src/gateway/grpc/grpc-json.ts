@@ -12,14 +12,14 @@ import { readBody } from '../http/request-body.ts';
 import { jsonBody } from '../send-json.ts';
 import { ServiceTypes } from './service-types.ts';
 
-/** Calls gRPC services for callers that send JSON. It learns the messages from the services. */
+/** Transcodes JSON requests to gRPC, with message types obtained from the services. */
 export class GrpcJson {
   readonly #clock: Clock;
   readonly #services: ReadonlyMap<string, JsonService>;
 
   /**
-   * @param calls By the names of the services.
-   * @param types Of services that need no server reflection.
+   * @param calls By service name.
+   * @param types The types of services that need no server reflection.
    */
   constructor(calls: ReadonlyMap<string, GrpcCalls>, clock: Clock, types: ReadonlyMap<string, FileRegistry>) {
     this.#clock = clock;
@@ -29,9 +29,9 @@ export class GrpcJson {
   }
 
   /**
-   * Resolves when the call has ended. Rejects with Problem as long as nothing was answered.
+   * Resolves when the call ends. Rejects with Problem only before the response starts.
    *
-   * @param answer Sends the message of an answer that is no stream.
+   * @param answer Sends a unary response.
    */
   async forward(call: HttpCall, answer: (json: Buffer) => void): Promise<void> {
     const { name, timeoutMs } = call.service;
@@ -39,7 +39,7 @@ export class GrpcJson {
     const body = await readBody(call.request, this.#clock);
     const end = new AbortController();
     call.response.once('close', () => end.abort());
-    const late = new Problem(504, `no answer of ${name} within ${timeoutMs} ms`);
+    const late = new Problem(504, `no response from ${name} within ${timeoutMs} ms`);
     const timer = this.#clock.setTimer(timeoutMs, () => end.abort(late));
     const service = must(this.#services.get(name), name);
     try {
@@ -48,7 +48,7 @@ export class GrpcJson {
       if (type === linesType) await sendLines(call.response, messages, end.signal, () => timer.cancel());
       else answer(must((await all(messages))[0], 'message'));
     } catch (error) {
-      // There is nobody to tell.
+      // The caller has disconnected.
       if (call.response.destroyed) return;
       if (end.signal.reason === late) throw late;
       throw error instanceof ResetByInstance ? new Problem(502, error.message) : error;
@@ -60,7 +60,7 @@ export class GrpcJson {
   /**
    * Returns a function that prepares this call for given instances.
    *
-   * @throws Problem if no instance could take it
+   * @throws Problem if the request is invalid
    */
   toEach(call: JsonRequest): Prepare {
     const path = pathIn(call, 'with path=');
@@ -102,7 +102,7 @@ async function sendLines(
     }
   } catch (error) {
     if (!response.headersSent || !(error instanceof Problem) || response.destroyed) throw error;
-    // The caller must not take it for the end: a last line says why, and the answer stays incomplete.
+    // Write the error as a last line and abort, so that the caller cannot mistake it for a complete response.
     const { message: detail, more, status } = error;
     response.write(jsonBody({ problem: { status, detail, ...more } }), () => response.destroy());
     return;

@@ -1,13 +1,13 @@
 import type { Readable } from 'node:stream';
 import { Problem } from '../problem.ts';
 
-/** One message of an instance; that of a caller is bounded as any body is. */
+/** The size limit for a response message. Requests have the usual body limit. */
 export const messageBytesMax: number = 4 * 1024 * 1024;
 
 /** Compression flag and length. */
 const headBytes = 5;
 
-/** A message as gRPC sends it. */
+/** Adds the gRPC frame header to a message. */
 export function framed(message: Uint8Array): Buffer {
   const frame = Buffer.alloc(headBytes + message.length);
   frame.writeUInt32BE(message.length, 1);
@@ -15,7 +15,7 @@ export function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
-/** The messages in an answer, as they come. Throws Problem if one has more than `bytesMax`. */
+/** Yields a response's messages as they arrive. Throws Problem if one exceeds `bytesMax`. */
 export async function* messagesIn(
   answer: Readable,
   bytesMax: number = messageBytesMax,
@@ -30,9 +30,9 @@ export async function* messagesIn(
       const [first = part] = parts;
       const all = parts.length === 1 ? first : Buffer.concat(parts);
       const length = all.readUInt32BE(1);
-      if (all[0] !== 0) throw new Problem(502, 'the instance has sent a compressed message, which nobody asked for');
+      if (all[0] !== 0) throw new Problem(502, 'the instance sent an unexpected compressed message');
       if (length > bytesMax) {
-        throw new Problem(502, `the answer has ${length} bytes, more than ${bytesMax}; call over gRPC`);
+        throw new Problem(502, `the response has ${length} bytes, more than ${bytesMax}; call over gRPC`);
       }
       parts = [all];
       wanted = headBytes + length;

@@ -8,22 +8,22 @@ import { statusIn, statusTrailers } from './grpc-status.ts';
 import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from '../headers.ts';
 import type { Problem } from '../problem.ts';
 
-/** In which callers name the service; without it, the authority does. */
+/** The metadata key that selects the service. Without it, `:authority` does. */
 export const serviceKey = 'rollcall-service';
 
 const { NGHTTP2_INTERNAL_ERROR } = constants;
 
-/** Replaced, or for the gateway alone. */
+/** Headers that the gateway replaces or consumes. */
 const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, fromGatewayHeader, serviceKey];
 
 export interface GrpcProxyOptions {
-  /** Knows callers and services. */
+  /** Looks up callers and services. */
   readonly server: GatewayServer;
   readonly calls: ReadonlyMap<string, GrpcCalls>;
   readonly pseudonym: string;
 }
 
-/** Passes gRPC calls on to instances, and answers back. Messages are not looked at. */
+/** Proxies gRPC calls to instances without parsing their messages. */
 export class GrpcProxy {
   readonly #options: GrpcProxyOptions;
 
@@ -96,7 +96,7 @@ export class GrpcProxy {
 function passOn(answer: GrpcAnswer, caller: ServerHttp2Stream): void {
   if (caller.destroyed) return;
   const { headers = {}, stream, trailers } = answer;
-  // The service says itself whether there is a date.
+  // Send a Date header only if the service did.
   const own = { sendDate: false };
   if (trailers === headers) {
     caller.respond(headers, { ...own, endStream: true });
@@ -114,11 +114,11 @@ function passOn(answer: GrpcAnswer, caller: ServerHttp2Stream): void {
     else end();
   });
   void answer.ended.then(() => {
-    // What the caller still sends would keep its stream open.
+    // Unread request data would keep the caller's stream open.
     caller.resume();
     if (answer.trailers !== undefined) return;
     if (answer.isLost) {
-      answer.trailers = statusTrailers({ status: 503, message: 'the connection to the instance broke off' });
+      answer.trailers = statusTrailers({ status: 503, message: 'the connection to the instance was lost' });
       caller.end();
     } else end();
   });

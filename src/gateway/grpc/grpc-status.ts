@@ -3,11 +3,11 @@ import { type GrpcCode, httpStatuses } from '../../base/net/http-statuses.ts';
 import { shortened } from '../../base/encoding/rpc-status.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 
-/** By their numbers. */
+/** Status names, indexed by code. */
 const codes = Object.keys(httpStatuses) as GrpcCode[];
 
 const unitsMax = 1_024;
-/** Of a problem of the gateway itself. */
+/** Maps the HTTP status of a gateway error to a gRPC code. */
 const codeOf: Readonly<Record<number, GrpcCode>> = {
   400: 'INVALID_ARGUMENT',
   401: 'UNAUTHENTICATED',
@@ -30,7 +30,7 @@ export interface GrpcStatus {
   readonly details: Buffer | undefined;
 }
 
-/** The status in the last headers of an answer; undefined if there is none. */
+/** Reads the status from response trailers; undefined if there is none. */
 export function statusIn(trailers: OutgoingHttpHeaders): GrpcStatus | undefined {
   const { 'grpc-message': message = '', 'grpc-status': number, 'grpc-status-details-bin': details } = trailers;
   if (number === undefined) return undefined;
@@ -47,7 +47,7 @@ export interface StatusDetail {
   readonly value: Buffer;
 }
 
-/** What an encoded google.rpc.Status says beside code and message. */
+/** Extracts the details from an encoded google.rpc.Status. */
 export function detailsIn(status: Buffer | undefined): readonly StatusDetail[] {
   const details: StatusDetail[] = [];
   try {
@@ -68,13 +68,13 @@ export function detailsIn(status: Buffer | undefined): readonly StatusDetail[] {
       details.push({ type, value });
     }
   } catch (error) {
-    // Some services send something else by this name.
+    // Some services put other data in this trailer.
     if (!(error instanceof WireError)) throw error;
   }
   return details;
 }
 
-/** Tells a problem of the gateway as a service tells its own. */
+/** Encodes a gateway error as gRPC status trailers. */
 export function statusTrailers({ message, status }: { readonly message: string; readonly status: number }): {
   readonly 'grpc-status': string;
   readonly 'grpc-message': string;

@@ -14,7 +14,7 @@ import { typesIn } from '../../daemon/http/descriptors.ts';
 export function typesOfFiles(files: readonly string[]): FileRegistry {
   const folders = new Set(files.flatMap((file) => foldersAbove(file)));
   const definitions = loadSync([...files], { includeDirs: [...folders], keepCase: true });
-  // Each type has the files of all.
+  // Every definition carries the descriptors of all files.
   const encoded = Object.values(definitions).flatMap((each) =>
     'fileDescriptorProtos' in each && Array.isArray(each.fileDescriptorProtos) ? [each.fileDescriptorProtos] : [],
   );

@@ -1,11 +1,11 @@
 import type { DescMessage, JsonValue } from '@bufbuild/protobuf';
 import { parseExactly, writtenNumber } from './exact-json.ts';
 
-/** They hold any JSON, where a text is another value than a number. */
+/** Types that hold arbitrary JSON, where a string is not interchangeable with a number. */
 const anyJson = new Set(['google.protobuf.Struct', 'google.protobuf.Value', 'google.protobuf.ListValue']);
 
 /**
- * JSON for a message. Long integers become texts: protobuf takes those for its 64-bit fields, and loses no digit.
+ * Parses JSON for a message. Long integers become strings, which protobuf accepts losslessly for 64-bit fields.
  *
  * @throws SyntaxError
  */

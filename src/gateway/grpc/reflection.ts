@@ -5,21 +5,21 @@ import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { typesIn } from '../../daemon/http/descriptors.ts';
 import { Problem } from '../problem.ts';
 
-/** The proto files of one service. */
+/** Limits on the proto files of one service. */
 export const reflectionBounds = { filesMax: 1_000, bytesMax: 16 * 1024 * 1024 } as const;
 
-/** Calls a method of the service with these messages, and resolves with the answers. Rejects with Problem. */
+/** Calls a method of the service with these messages, and resolves with the responses. Rejects with Problem. */
 export type Ask = (path: string, messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>;
 
-/** Python's servers know the older one alone. */
+/** Python servers support only v1alpha. */
 const versions = ['v1', 'v1alpha'] as const;
 
 /** Field numbers of grpc.reflection.v1.ServerReflectionRequest. */
 const request = { fileByFilename: 3, fileContainingSymbol: 4 } as const;
-/** Of ServerReflectionResponse. */
+/** Field numbers of ServerReflectionResponse. */
 const response = { files: 4, error: 7 } as const;
 
-/** Asks a server for a type or service, and for all that belongs to it. Rejects with Problem. */
+/** Fetches a type or service and its dependencies by server reflection. Rejects with Problem. */
 export async function reflect(symbol: string, ask: Ask): Promise<FileRegistry> {
   for (const version of versions) {
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
@@ -28,7 +28,7 @@ export async function reflect(symbol: string, ask: Ask): Promise<FileRegistry> {
     } catch (error) {
       if (error instanceof Problem && error.status === 501) continue;
       if (error instanceof Problem) throw error;
-      throw new Problem(502, `what the server says about ${symbol} cannot be used: ${(error as Error).message}`);
+      throw new Problem(502, `the reflection response for ${symbol} cannot be used: ${(error as Error).message}`);
     }
   }
   throw new Problem(
@@ -48,7 +48,7 @@ async function filesOf(
   while (next.length > 0) {
     for (const answer of await ask(next)) {
       const { error, found } = parse(answer);
-      // An import that the server does not know may be of no use.
+      // Tolerate an import that the server does not know: it may be unused.
       if (files.size === 0 && error !== '') throw new Problem(404, `the server does not know ${symbol}: ${error}`);
       for (const encoded of found) {
         bytes += encoded.length;

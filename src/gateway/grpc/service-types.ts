@@ -4,9 +4,9 @@ import type { GrpcCalls } from './grpc-calls.ts';
 import { type Ask, reflect } from './reflection.ts';
 
 export const typesBounds = {
-  /** Services and types of one service in the registry. */
+  /** Cached gRPC services and types per registered service. */
   symbolsMax: 200,
-  /** What a server did not know is asked again after this. */
+  /** How long a failed lookup is cached. */
   againMs: 5_000,
 } as const;
 
@@ -15,7 +15,7 @@ interface Known {
   readonly types: Promise<FileRegistry>;
 }
 
-/** What is known about the messages of one service. */
+/** Caches the message types of one service. */
 export class ServiceTypes {
   readonly #calls: GrpcCalls;
   readonly #clock: Clock;
@@ -23,7 +23,7 @@ export class ServiceTypes {
   readonly #given: FileRegistry | undefined;
   #generation = 0;
 
-  /** @param given Undefined: the instances say it. */
+  /** @param given Types from proto files; undefined: use server reflection. */
   constructor(calls: GrpcCalls, clock: Clock, given: FileRegistry | undefined) {
     this.#given = given;
     this.#calls = calls;
@@ -31,14 +31,14 @@ export class ServiceTypes {
   }
 
   /**
-   * The types around a symbol. Rejects with Problem.
+   * Returns the types for a symbol and its dependencies. Rejects with Problem.
    *
-   * @param has Whether they have what is needed; otherwise the server may have learnt it meanwhile.
+   * @param has Whether the cached types suffice. If not, the server may have newer ones.
    */
   async around(symbol: string, ask: Ask, has: (types: FileRegistry) => boolean = () => true): Promise<FileRegistry> {
     if (this.#given !== undefined) return this.#given;
     const { againMs, symbolsMax } = typesBounds;
-    // Others may be of another version.
+    // New instances may run another version.
     const isOld = this.#generation !== this.#calls.generation;
     if (isOld || this.#known.size > symbolsMax) this.#known.clear();
     this.#generation = this.#calls.generation;

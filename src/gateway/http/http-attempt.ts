@@ -10,16 +10,16 @@ import { endConnectionAfter } from './last-answer.ts';
 import { throughGateway } from './location.ts';
 import { InstanceProblem, lateError, type Problem } from '../problem.ts';
 
-/** `stale`: the instance has closed an idle connection while the call was on its way, which says nothing about it. */
+/** `stale`: the instance closed an idle connection as the request was sent, which does not count as a failure. */
 export type Outcome = 'answered' | 'again' | 'stale';
 
 export interface AttemptOptions {
   readonly call: HttpCall;
   readonly server: PickedEndpoint;
-  /** The headers that it gets. */
+  /** The headers sent to the instance. */
   readonly sent: Headers;
   readonly clock: Clock;
-  /** Asked last, because it takes a retry out of the budget. */
+  /** Call it last, because it charges the retry budget. */
   readonly mayRetry: (why: string) => boolean;
   /** Whether the call that begins now has a new connection. */
   readonly takeNew: () => boolean;
@@ -35,7 +35,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #upstream: Dispatcher.DispatchController | undefined;
   #isReused = false;
   #isLate = false;
-  /** Undefined: no answer is on its way to the caller. */
+  /** Undefined until a response is being forwarded to the caller. */
   #failed: boolean | undefined;
   #erred = false;
   #hasBody = false;
@@ -48,7 +48,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     options.server.cut?.addEventListener('abort', this.#cut);
   }
 
-  /** The instance has its whole time from now on, unless it has begun its answer. */
+  /** Restarts the response timeout, unless the response has started. */
   awaitInstance(): void {
     if (this.#failed !== undefined || this.#isOver) return;
     const { call, clock } = this.#options;
@@ -59,7 +59,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     });
   }
 
-  /** The caller may take as long as it likes to send its body, and the instance can do nothing about it. */
+  /** Suspends the timeout while waiting for the request body: a slow upload is not the instance's fault. */
   awaitCaller(): void {
     this.#late?.cancel();
   }
@@ -76,7 +76,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     headers: IncomingHttpHeaders,
     text?: string,
   ): void {
-    // The answer itself is still to come.
+    // Ignore interim responses.
     if (status < 200) return;
     this.#late?.cancel();
     const { call, clock, mayRetry, resolve } = this.#options;
@@ -91,15 +91,15 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#erred = status >= 500;
     const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
     if (isLast) endConnectionAfter({ request, response, clock });
-    // HTTP/2 has no text beside the status.
+    // HTTP/2 has no reason phrase.
     response.writeHead(status, request.httpVersionMajor === 1 ? text : undefined, this.#answerHeaders(headers));
-    // Most bodies come with their head, and one write costs less than two. But a stream may say nothing for a while.
+    // Most bodies arrive with their headers, so save a write. But flush for a stream that starts idle.
     setImmediate(() => {
       if (!this.#hasBody && !response.writableEnded) response.flushHeaders();
     });
   }
 
-  /** The gateway of another cluster has repeated it already: otherwise three attempts would become nine. */
+  /** A remote gateway has already retried; retrying here too would turn three attempts into nine. */
   #mayRepeat(): boolean {
     const { call, server } = this.#options;
     return server.protocol !== gatewayProtocol && isRepeatable(call.request);
@@ -110,13 +110,13 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const headers = endToEnd(given);
     const { location, vary } = headers;
     if (typeof location === 'string') headers['location'] = throughGateway(location, sent, call.isServed);
-    // That of the gateway would be replaced.
+    // Merge, or the gateway's own Vary header would be overwritten.
     if (vary !== undefined) headers['vary'] = [vary, call.response.getHeader('vary') ?? []].flat().join(', ');
     return headers;
   }
 
   onResponseData(upstream: Dispatcher.DispatchController, part: Buffer): void {
-    // The rest of an answer that nobody gets may have no end.
+    // Abort a discarded response, which may be endless.
     if (this.#isOver) return upstream.abort(new Error('not wanted'));
     const { response } = this.#options.call;
     this.#hasBody = true;
@@ -137,7 +137,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { call, mayRetry, reject, resolve, server } = this.#options;
     const { request, response, service } = call;
     if (this.#failed !== undefined) {
-      // Cut off: the caller must not take it for the end.
+      // Abort, so that the caller cannot mistake a truncated response for a complete one.
       response.destroy();
       return;
     }
@@ -154,7 +154,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   readonly #closed = (): void => {
-    if (!this.#options.call.response.writableFinished) this.#abort(new Error('the caller has left'));
+    if (!this.#options.call.response.writableFinished) this.#abort(new Error('the caller disconnected'));
     if (this.#failed === undefined) return;
     this.#end(this.#failed);
     this.#options.resolve('answered');
@@ -179,7 +179,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 }
 
-/** Another instance may get the call even if this one has read it. */
+/** Whether a retry is safe even if the instance has read the request. */
 function isRepeatable(request: IncomingMessage): boolean {
   const { headers, method = 'GET' } = request;
   return !hasBody(request) && isIdempotent(method, headers['idempotency-key'] !== undefined);

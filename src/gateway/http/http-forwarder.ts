@@ -20,11 +20,11 @@ export interface CalledService {
   /** Default: there is no gateway of another cluster. */
   readonly legOf?: FarLegOf;
   readonly budget: RetryBudget;
-  /** How long an instance may take to begin its answer, ms. */
+  /** The timeout for the response headers, ms. */
   readonly timeoutMs: number;
 }
 
-/** One call of a caller, and where it goes. */
+/** An incoming request and its destination. */
 export interface HttpCall extends Forwarded {
   readonly service: CalledService;
   readonly request: IncomingMessage;
@@ -36,10 +36,10 @@ export interface HttpCall extends Forwarded {
   readonly span?: CallSpan | undefined;
 }
 
-/** Sends HTTP calls to instances, and answers back. Bodies are passed on as they come, in both directions. */
+/** Proxies HTTP requests to instances, streaming bodies in both directions. */
 export class HttpForwarder {
   readonly #clock: Clock;
-  /** By the authority that they trust; '': those of Node. */
+  /** Agents by trusted CA; '': Node's default CAs. */
   readonly #agents = new Map<string, Agent>();
   /** The call that begins next has a new connection. */
   #isNew = false;
@@ -48,7 +48,7 @@ export class HttpForwarder {
     this.#clock = clock;
   }
 
-  /** Resolves when the call has ended. Rejects with Problem as long as nothing was answered. */
+  /** Resolves when the call ends. Rejects with Problem only before the response starts. */
   async forward(call: HttpCall): Promise<void> {
     const { budget, resolver } = call.service;
     const attempts = new Attempts(resolver, budget, reachOf(call.request.headers), call.span);
@@ -69,7 +69,7 @@ export class HttpForwarder {
     const known = this.#agents.get(ca);
     if (known !== undefined) return known;
     const connector: typeof buildConnector = (options) => buildConnector(ca === '' ? options : { ...options, ca });
-    // A call of `node:http` would take far more processor time. Attempts have a timer of their own, and bodies none.
+    // `node:http` would use far more CPU. Attempts have their own timeout, and bodies have none.
     const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, {
       headersTimeout: 0,
       bodyTimeout: 0,
@@ -102,12 +102,12 @@ export class HttpForwarder {
         reject,
       });
       const body = hasBody(request) ? bodyOf(request, attempt) : null;
-      // Undici takes iterables as well, which its types leave out.
+      // Undici also accepts iterables, although its types do not.
       this.#agentFor(leg?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
     });
   }
 
-  /** Whether the call that begins now has a new connection: that is made for it, and it begins at once. */
+  /** Whether the request starting now is on a new connection. A request starts as soon as its connection opens. */
   readonly #takeNew = (): boolean => {
     const isNew = this.#isNew;
     this.#isNew = false;
@@ -115,7 +115,7 @@ export class HttpForwarder {
   };
 }
 
-/** It is read when there is a connection. Otherwise it could not go to another instance. */
+/** Reads the body only once connected, so that a failed connection can be retried on another instance. */
 async function* bodyOf(request: IncomingMessage, attempt: Attempt): AsyncIterable<Buffer> {
   try {
     attempt.awaitCaller();
@@ -126,7 +126,7 @@ async function* bodyOf(request: IncomingMessage, attempt: Attempt): AsyncIterabl
     }
     attempt.awaitInstance();
   } finally {
-    // The instance may have answered before it had all, and the next call comes behind the rest.
+    // After an early response, drain the body so that the next request can be read.
     request.resume();
   }
 }

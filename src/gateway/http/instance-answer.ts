@@ -6,20 +6,20 @@ import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { whenConnected } from '../connected.ts';
 import { type Forwarded, type Headers, headersFor } from '../headers.ts';
 
-/** What one instance answers. Its body may still be on the way. */
+/** An instance's response, whose body may still be streaming. */
 export interface OpenAnswer {
   readonly status: number;
   readonly type: string;
   readonly body: AsyncIterable<Buffer>;
 }
 
-/** Sends a call to one instance. Rejects if that does not answer. */
+/** Sends the request to one instance. Rejects if there is no response. */
 export type Send = (endpoint: ResolvedEndpoint) => Promise<OpenAnswer>;
 
-/** Makes a call of this body, which the signal ends. Rejects with Problem if no instance could take it. */
+/** Prepares an abortable request with this body. Rejects with Problem if no instance could accept it. */
 export type Prepare = (body: Buffer, signal: AbortSignal) => Promise<Send>;
 
-/** A call of a caller that goes to many instances. */
+/** An incoming request that fans out to many instances. */
 export interface SharedCall extends Forwarded {
   readonly request: IncomingMessage;
   readonly path: string;
@@ -31,7 +31,7 @@ export function overHttp(call: SharedCall, clock: Clock): Prepare {
   const send = (endpoint: ResolvedEndpoint, body: Buffer, signal: AbortSignal): Promise<OpenAnswer> => {
     const { address: host, port, protocol } = endpoint;
     const headers = headersWith(body, headersFor(request, endpoint, call));
-    // A connection of its own: one that was idle may end just now, and the call has no other instance to go to.
+    // Use a new connection: an idle one may be closing, and this request cannot be retried elsewhere.
     const own = { setHost: false, agent: false, maxHeaderSize: answerHeadBytesMax } as const;
     const options = { ...own, host, port, method, path, headers, signal };
     return new Promise((resolve, reject) => {
@@ -53,12 +53,12 @@ async function* bodyOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer, vo
   try {
     yield* answer;
   } catch (error) {
-    throw new Error(`its answer broke off: ${(error as Error).message}`, { cause: error });
+    throw new Error(`its response was interrupted: ${(error as Error).message}`, { cause: error });
   }
 }
 
 function headersWith(body: Buffer, headers: Headers): Headers {
-  // The answers become part of one text.
+  // The responses are embedded in one JSON document.
   headers['accept-encoding'] = 'identity';
   if (body.length > 0) headers['content-length'] = `${body.length}`;
   return headers;

@@ -5,15 +5,15 @@ import type { Clock } from '../../base/clock.ts';
 const lingerMs = 10_000;
 
 /**
- * Ends the connection behind an answer that comes before the end of its call, so that the caller need not send the
- * rest. Until the caller has noticed, the rest is read: TCP would take the answer back otherwise.
+ * Closes the connection after an early response, so that the caller need not finish its upload. Keeps reading until the
+ * caller notices, because a TCP reset would discard the response.
  */
 export function endConnectionAfter({ request, response, clock }: LastAnswer): void {
   const { socket } = response;
   // Calls over HTTP/2 end by themselves.
   if (request.complete || request.httpVersionMajor !== 1 || socket === null) return;
   response.setHeader('connection', 'close');
-  // Node calls it when the answer is written.
+  // Node calls this once the response is written.
   socket.destroySoon = () => {
     const timer = clock.setTimer(lingerMs, () => socket.destroy());
     socket.once('close', () => timer.cancel()).end();

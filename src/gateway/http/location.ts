@@ -1,9 +1,9 @@
 import type { Headers } from '../headers.ts';
 
 /**
- * Where an instance sends the caller, as an address that leads there through the gateway.
+ * Rewrites an instance's Location header so that the redirect goes through the gateway.
  *
- * @param sent What the instance got.
+ * @param sent The headers sent to the instance.
  * @param isServed Whether the gateway serves a service of this name.
  */
 export function throughGateway(location: string, sent: Headers, isServed: (service: string) => boolean): string {
@@ -11,13 +11,13 @@ export function throughGateway(location: string, sent: Headers, isServed: (servi
   if (path === undefined) return location;
   const prefix = String(sent['x-forwarded-prefix']);
   const [, outside = ''] = /^(.*?)(?:\/service)?\/[^/]*$/.exec(prefix) ?? [];
-  // Some programs add the prefix by themselves, and some lead to other services.
+  // Some programs add the prefix themselves, and some redirect to other services.
   const [, name = ''] =
     /^\/(?:service\/)?([^/?#]*)/.exec(path.startsWith(`${outside}/`) ? path.slice(outside.length) : '') ?? [];
   return isServed(decoded(name)) ? path : prefix + path;
 }
 
-/** Undefined: it leads to another server, or is relative to the path of the call. */
+/** Returns undefined if the location is on another server or relative to the request path. */
 function pathAt(location: string, host: string): string | undefined {
   if (/^\/(?!\/)/.test(location)) return location;
   if (!/^https?:/i.test(location) || !URL.canParse(location)) return undefined;

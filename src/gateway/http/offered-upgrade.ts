@@ -4,14 +4,14 @@ import type { IncomingMessage } from 'node:http';
 const versionsOfHttp = /^(?:h2c|http\/[\d.]+|tls\/[\d.]+)$/i;
 const ofOffer: ReadonlySet<string> = new Set(['upgrade', 'http2-settings']);
 
-/** The caller would speak another protocol, but is content with an answer (RFC 9110, 7.8). */
+/** Whether the upgrade is optional, so that a normal response will do (RFC 9110, 7.8). */
 export function isMereOffer({ headers }: IncomingMessage): boolean {
   // An unknown length would leave unclear where the other protocol begins.
   if (headers['transfer-encoding'] !== undefined) return true;
   return (headers.upgrade ?? '').split(',').every((each) => versionsOfHttp.test(each.trim()));
 }
 
-/** The head of the request as it is without the offer. */
+/** Rebuilds the request head without the upgrade headers. */
 export function headWithoutOffer({ httpVersion, method, rawHeaders, url }: IncomingMessage): Buffer {
   const lines = [`${method} ${url} HTTP/${httpVersion}`];
   for (let i = 0; i < rawHeaders.length; i += 2) {

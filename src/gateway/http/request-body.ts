@@ -3,10 +3,10 @@ import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import { Problem } from '../problem.ts';
 
-/** Of calls whose body the gateway itself reads. */
+/** Limits for request bodies that the gateway buffers. */
 export const bodyBounds = { bytesMax: 1024 * 1024, msMax: 10_000 } as const;
 
-/** The whole body. Rejects with Problem if it is too large or too slow, or if the caller leaves. */
+/** The whole body. Rejects with Problem if it is too large or too slow, or if the caller disconnects. */
 export function readBody(request: IncomingMessage, clock: Clock): Promise<Buffer> {
   const { bytesMax, msMax } = bodyBounds;
   return new Promise((resolve, reject) => {
@@ -32,7 +32,7 @@ export function readBody(request: IncomingMessage, clock: Clock): Promise<Buffer
   });
 }
 
-/** @throws Problem 400 for bytes that would be replaced by other characters */
+/** @throws Problem 400 for invalid UTF-8 */
 export function bodyText(body: Buffer): string {
   if (!isUtf8(body)) throw new Problem(400, 'the body is not in UTF-8');
   return body.toString('utf8');

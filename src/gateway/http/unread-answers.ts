@@ -3,13 +3,13 @@ import type { Clock } from '../../base/clock.ts';
 import { Problem, soon } from '../problem.ts';
 
 export const unreadBounds = {
-  /** Of all answers that the gateway itself has made and callers have not read yet. */
+  /** The total size of gateway-generated responses that callers have not read yet. */
   bytesMax: 64 * 1024 * 1024,
   /** How long a caller may take to read one. */
   msMax: 60_000,
 } as const;
 
-/** Counts what waits in memory for callers who read slowly. */
+/** Limits the response data buffered for slow callers. */
 export class UnreadAnswers {
   readonly #clock: Clock;
   #bytes = 0;
@@ -18,11 +18,10 @@ export class UnreadAnswers {
     this.#clock = clock;
   }
 
-  /** @throws Problem 503 if too much waits already */
+  /** @throws Problem 503 if the limit is exceeded */
   add(response: ServerResponse, bytes: number): void {
     const { bytesMax, msMax } = unreadBounds;
-    if (this.#bytes + bytes > bytesMax)
-      throw new Problem(503, 'too many answers wait for their callers; try again', soon);
+    if (this.#bytes + bytes > bytesMax) throw new Problem(503, 'too many unread responses; try again', soon);
     this.#bytes += bytes;
     let isUnread = true;
     const end = (): void => {
@@ -32,7 +31,7 @@ export class UnreadAnswers {
     };
     const timer = this.#clock.setTimer(msMax, () => {
       response.destroy();
-      // A response that was closed before does not say it again.
+      // An already closed response does not emit `close` again.
       end();
     });
     response.once('close', end);

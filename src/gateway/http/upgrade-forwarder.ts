@@ -13,18 +13,18 @@ import type { CalledService } from './http-forwarder.ts';
 import { InstanceProblem, lateError, Problem } from '../problem.ts';
 import { bodyBounds } from './request-body.ts';
 
-/** A caller that wants to speak another protocol on its connection, such as WebSocket. */
+/** A request to switch protocols, for example to WebSocket. */
 export interface UpgradeCall extends Forwarded {
   readonly service: CalledService;
   readonly request: IncomingMessage;
   readonly socket: Duplex;
-  /** What the caller has sent behind the head of its request. */
+  /** Bytes already received after the request head. */
   readonly head: Buffer;
   readonly path: string;
   readonly clock: Clock;
 }
 
-/** Why an instance has not answered. */
+/** An attempt that got no response. */
 interface Miss {
   readonly error: Error;
   readonly isLate: boolean;
@@ -32,8 +32,8 @@ interface Miss {
 }
 
 /**
- * Connects a caller with an instance until either ends, and resolves with the status that the instance has answered.
- * Rejects with Problem as long as nothing was answered.
+ * Tunnels between the caller and an instance until either closes, then resolves to the instance's status code. Rejects
+ * with Problem only before the response starts.
  */
 export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
   const { budget, name, resolver } = call.service;
@@ -53,11 +53,11 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
   }
 }
 
-/** The body of the request, such as the command that Docker is to connect with. The other protocol begins behind it. */
+/** Reads the request body that precedes the new protocol, such as Docker's exec options. */
 async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
   const length = Number(request.headers['content-length'] ?? 0);
   const { bytesMax } = bodyBounds;
-  if (length > bytesMax) throw new Problem(413, `a call that changes the protocol has at most ${bytesMax} bytes`);
+  if (length > bytesMax) throw new Problem(413, `an upgrade request may have at most ${bytesMax} bytes`);
   if (head.length > 0) socket.unshift(head);
   const parts: Buffer[] = [];
   let left = length;
@@ -75,7 +75,7 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-/** Resolves with the status of the answer when the connection has ended. */
+/** Resolves with the response status when the connection has ended. */
 function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
   const { clock, path, request, service, socket } = call;
   const { method, headers: asked } = request;
@@ -113,7 +113,7 @@ function answerBack(upstream: ClientRequest, socket: Duplex, ended: (status: num
     socket.write(farHead);
     connect(socket, far, () => ended(101));
   });
-  // The instance does not want to; its answer says why.
+  // The instance declined the upgrade; forward its response.
   upstream.once('response', (answer) => {
     upstream.setTimeout(0);
     socket.write(statusAndHeaders(answer, { connection: 'close' }), 'latin1');

@@ -23,7 +23,9 @@ export function openCertificate({ certificate, key, ...options }: CertificateOpt
     try {
       createSecureContext(material);
     } catch (error) {
-      throw new Error(`${certificate} and ${key} are no certificate with its key: ${(error as Error).message}`);
+      throw new Error(
+        `${certificate} and ${key} are not a valid certificate and key pair: ${(error as Error).message}`,
+      );
     }
     return material;
   };

@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
-/** How long browsers remember that they may call, s. */
+/** How long browsers cache a preflight response, s. */
 const rememberedSeconds = 600;
 
 /**
- * Lets pages of these origins read the answer. True: the browser has only asked whether a page may call, which it does
- * without a token, and that is answered.
+ * Sets CORS headers for allowed origins. Returns true if it has responded to a preflight request, which carries no
+ * token.
  */
 export function admitPage(request: IncomingMessage, response: ServerResponse, origins: readonly string[]): boolean {
   if (origins.length === 0) return false;

@@ -16,7 +16,7 @@ export interface DoorOptions {
   readonly certificate: CertificateFiles | undefined;
 }
 
-/** Only a connection that speaks HTTP/2 begins with it (RFC 9113, 3.4). */
+/** The start of the HTTP/2 connection preface (RFC 9113, 3.4). */
 const preface = 'PRI';
 
 const plainText = 'This port speaks TLS; use https://\n';
@@ -29,7 +29,7 @@ const plainAnswer = [
   plainText,
 ].join('\r\n');
 
-/** Lets the port of the HTTP/1.1 server speak HTTP/2 as well, and TLS. */
+/** Adds HTTP/2 and TLS to the HTTP/1.1 server's port. */
 export function openDoor({ certificate, clock, http1, http2 }: DoorOptions): void {
   const [serve] = http1.listeners('connection');
   assert(serve !== undefined, 'an HTTP server that takes connections');
@@ -39,7 +39,7 @@ export function openDoor({ certificate, clock, http1, http2 }: DoorOptions): voi
       serve.call(http1, socket);
       return;
     }
-    // Servers of HTTP/1.1 answer callers that have ended their side. With HTTP/2, such a caller has left.
+    // HTTP/1.1 servers still respond after a half-close. In HTTP/2 it means that the caller has disconnected.
     socket.allowHalfOpen = false;
     http2.emit('connection', socket);
   };

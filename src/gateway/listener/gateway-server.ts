@@ -24,10 +24,10 @@ import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
 import { UnreadAnswers } from '../http/unread-answers.ts';
 import { forwardUpgrade } from '../http/upgrade-forwarder.ts';
 
-/** A service of the configuration. */
+/** A configured service. */
 export interface ServedService extends CalledService {
   readonly gate: RateLimit;
-  /** What its instances get as `Host`; '': their address. */
+  /** The `Host` header sent to its instances; '': their address. */
   readonly host: string;
 }
 
@@ -37,13 +37,13 @@ export interface PlainCall {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   /**
-   * Says which service the call is about.
+   * Associates the request with a service.
    *
-   * @throws Problem if the gateway does not serve it, or not so often
+   * @throws Problem if the service is not configured or its rate limit is exceeded
    */
   readonly enter: (service: string) => void;
   readonly describeFailure: CallRecord['describeFailure'];
-  /** What calls of this service need for their headers. */
+  /** Returns the data for a service's forwarding headers. */
   readonly forwarded: (service: string) => Forwarded & Pick<HttpCall, 'isServed'>;
 }
 
@@ -53,7 +53,7 @@ export interface PlainAnswer {
   readonly json: unknown;
 }
 
-/** The answer is that of an instance. */
+/** Tells the server to forward the request to an instance. */
 export interface PlainForward {
   readonly service: string;
   readonly resolver: CalledService['resolver'];
@@ -63,21 +63,21 @@ export interface PlainForward {
 export interface GatewayServerOptions extends CallRecordOptions {
   readonly services: ReadonlyMap<string, ServedService>;
   readonly callers: KnownCallers;
-  /** Answers the routes of the gateway itself. Rejects with Problem or ClientError. */
+  /** Handles the gateway's built-in routes. Rejects with Problem or ClientError. */
   readonly answerPlain: (call: PlainCall) => Promise<PlainAnswer | PlainForward>;
-  /** Calls a service that speaks gRPC alone. Rejects as `answerPlain` does. */
+  /** Transcodes a request for a gRPC-only service. Rejects like `answerPlain`. */
   readonly forwardJson: (call: HttpCall, answer: (json: Buffer) => void) => Promise<void>;
   /** Name of this gateway in `Via`. */
   readonly pseudonym: string;
   readonly isSecure: boolean;
   readonly trustedProxies: readonly Network[];
-  /** Of pages that may call. */
+  /** The origins allowed by CORS. */
   readonly allowedOrigins: readonly string[];
-  /** An error that nobody expected. */
+  /** Called for unexpected errors. */
   readonly onFault: (error: unknown) => void;
 }
 
-/** What callers can make the gateway hold. */
+/** Resource limits for incoming connections. */
 export const gatewayBounds = {
   headerBytesMax: 32 * 1024,
   /** From the first byte of a request to its last header. */
@@ -85,11 +85,11 @@ export const gatewayBounds = {
   /** Load balancers close idle connections after 60 s, and must be the first to do so. */
   keepAliveMs: 75_000,
   connectionsMax: 10_000,
-  /** Silence on a connection before TCP asks whether the caller is still there. */
+  /** The idle time before TCP keepalive probes start. */
   silentMsMax: 30_000,
 } as const;
 
-/** Answers calls over HTTP/1.1. */
+/** Handles HTTP/1.1 requests. */
 export class GatewayServer {
   readonly server: Server;
   readonly #options: GatewayServerOptions;
@@ -108,7 +108,7 @@ export class GatewayServer {
       headersTimeout: headersMsMax,
       connectionsCheckingInterval: headersMsMax,
       keepAliveTimeout: keepAliveMs,
-      // Bodies may take as long as they like.
+      // Request bodies have no timeout.
       requestTimeout: 0,
       keepAlive: true,
       keepAliveInitialDelay: silentMsMax,
@@ -141,7 +141,7 @@ export class GatewayServer {
       endConnectionAfter({ request, response, clock });
       sendProblem(response, problem);
     }
-    // A caller that leaves before its answer begins has got none.
+    // There is no status if the caller disconnected before the response started.
     report.end(response.headersSent ? response.statusCode : httpStatuses.CANCELLED);
   }
 
@@ -150,7 +150,7 @@ export class GatewayServer {
     report: CallRecord,
   ): Promise<void> {
     const { request, response } = call;
-    // A service whose name is that of a plain route is there as well.
+    // The /service prefix also works for a service named like a built-in route.
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
     const enter = (service: string): void => void this.serviceOf(service, report);
     const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
@@ -186,7 +186,7 @@ export class GatewayServer {
     try {
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.admit(this.callerOf(request), true);
-      if ('route' in target) throw new Problem(400, `/${target.route} takes no upgrade; ask for /SERVICE/path`);
+      if ('route' in target) throw new Problem(400, `/${target.route} does not support upgrades; use /SERVICE/path`);
       const service = this.serviceOf(target.service, report);
       const { clock } = this.#options;
       report.end(await forwardUpgrade({ ...this.#forwarded(target), service, request, socket, head, clock }));
@@ -199,12 +199,12 @@ export class GatewayServer {
     }
   }
 
-  /** What to tell the caller. */
+  /** Converts an error to the problem sent to the caller. */
   problemOf(error: unknown): Problem {
     if (error instanceof Problem) return error;
     if (error instanceof ClientError) return problemOfRegistry(error);
     this.#options.onFault(error);
-    return new Problem(500, 'the gateway has a fault; its log says more');
+    return new Problem(500, 'internal gateway error; see the gateway log');
   }
 
   /** @throws Problem */

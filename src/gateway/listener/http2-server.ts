@@ -12,14 +12,14 @@ import type { Clock } from '../../base/clock.ts';
 import { gatewayBounds } from './gateway-server.ts';
 
 export const http2Bounds = {
-  /** Calls of one connection at a time. Clients are told, and let further calls wait. */
+  /** Concurrent calls per connection. Advertised to clients, which queue further calls. */
   streamsMax: 256,
-  /** What HTTP/2 may hold for one connection, MB (10^6). */
+  /** The memory limit per connection, MB (10^6). */
   sessionMemoryMb: 32,
-  /** What a caller may send before the gateway has read it, for all calls of a connection and for one. */
+  /** Flow control windows, per connection and per stream. */
   connectionWindowBytes: 1024 * 1024,
   streamWindowBytes: 64 * 1024,
-  /** After so much time a connection is asked whether its caller is still there, and how long the answer may take. */
+  /** The keepalive ping interval and timeout. */
   pingEveryMs: 30_000,
   pingMsMax: 10_000,
 } as const;
@@ -29,12 +29,12 @@ const grpcType = /^application\/grpc(?:[+;\s]|$)/i;
 
 export interface Http2ServerOptions {
   readonly clock: Clock;
-  /** Answers what is no gRPC: browsers use HTTP/2 wherever they find it with TLS. */
+  /** Handles non-gRPC requests: browsers use HTTP/2 whenever TLS offers it. */
   readonly http1: HttpServer;
   readonly onGrpc: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]) => void;
 }
 
-/** Takes calls over HTTP/2. It has no port of its own: connections are handed to it. */
+/** Accepts calls over HTTP/2. It has no port of its own: connections are handed to it. */
 export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions): Http2Server {
   const { connectionWindowBytes, sessionMemoryMb, streamsMax, streamWindowBytes } = http2Bounds;
   const server = createServer({
@@ -55,14 +55,14 @@ export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions):
       onGrpc(stream, headers, raw);
       return;
     }
-    // Node answers it for listeners of `request` alone.
+    // Node handles `expect` only if there is a `request` listener.
     if (headers.expect?.toLowerCase() === '100-continue') stream.additionalHeaders({ ':status': 100 });
     http1.emit('request', ...asHttp1(stream, headers, raw));
   });
   return server;
 }
 
-/** TCP notices a machine that is gone, but not a process that stands still. */
+/** TCP keepalive detects a dead machine, but not a stalled process. */
 function keepAlive(session: ServerHttp2Session, clock: Clock): void {
   const { pingEveryMs, pingMsMax } = http2Bounds;
   const ping = (): void => {
@@ -77,7 +77,7 @@ function keepAlive(session: ServerHttp2Session, clock: Clock): void {
   session.once('close', () => timer.cancel());
 }
 
-/** Node's own classes, with the headers that HTTP/1.1 has. */
+/** Wraps a stream in Node's compatibility classes, adding the HTTP/1.1 headers. */
 function asHttp1(
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,

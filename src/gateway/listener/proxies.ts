@@ -1,15 +1,15 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isWithin, type Network } from '../../daemon/net/targets.ts';
 
-/** The address that a caller has asked for. */
+/** The external URL that the caller requested. */
 export interface Outside {
   readonly host: string | undefined;
   readonly proto: string;
-  /** What a proxy in front of the gateway has taken from the path. */
+  /** The path prefix stripped by a proxy in front of the gateway. */
   readonly prefix: string;
 }
 
-/** What a proxy says counts only if the gateway trusts it: anybody can send the same headers. */
+/** Uses forwarding headers only from trusted proxies, since anyone can send them. */
 export function outsideOf(request: IncomingMessage, isSecure: boolean, trusted: readonly Network[]): Outside {
   const { headers, socket } = request;
   const own = { host: headers.host, proto: isSecure ? 'https' : 'http', prefix: '' };
@@ -21,13 +21,13 @@ export function outsideOf(request: IncomingMessage, isSecure: boolean, trusted: 
   };
 }
 
-/** The first proxy, which the caller has asked, writes first. */
+/** Returns the first value, which comes from the proxy nearest the caller. */
 function firstOf(headers: IncomingHttpHeaders, name: string): string | undefined {
   const [first = ''] = [headers[name] ?? ''].flat().join().split(',', 1);
   return first.trim() || undefined;
 }
 
-/** The same by the header `Forwarded` (RFC 7239). */
+/** Reads a parameter of the `Forwarded` header (RFC 7239). */
 function standard(headers: IncomingHttpHeaders, name: string): string | undefined {
   const pairs = firstOf(headers, 'forwarded')?.split(';') ?? [];
   const found = pairs.map((pair) => pair.trim().split('=')).find(([key = '']) => key.toLowerCase() === name);

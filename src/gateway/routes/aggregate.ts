@@ -5,17 +5,17 @@ import type { Answer, Failure, InstanceAnswer } from '../dispatcher.ts';
 export const aggregateBounds = {
   /** Further ones are only counted. */
   conflictsMax: 1_000,
-  /** Of a value that names an object: each of its conflicts repeats it. */
+  /** The maximum length of a merge key, which each conflict repeats. */
   keyUnitsMax: 256,
 } as const;
 
 type Item = Readonly<Record<string, unknown>>;
 
-/** Another value for a field than that of an earlier instance, which counts. */
+/** A field value that differs from an earlier instance's. The earlier value wins. */
 interface Conflict {
   readonly key: unknown;
   readonly field: string;
-  /** Of the instance whose value was left out. */
+  /** The instance whose value was dropped. */
   readonly id: string;
   readonly value: unknown;
 }
@@ -28,7 +28,7 @@ export interface Aggregate {
   readonly failures: readonly Failure[];
 }
 
-/** Merges the objects in all answers: those with the same value of the field `key` become one. */
+/** Merges the objects in all responses: those with the same value of the field `key` become one. */
 export function aggregate(answers: readonly InstanceAnswer[], key: string): Aggregate {
   const merged = new Map<unknown, Map<string, unknown>>();
   const failures: Failure[] = [];
@@ -62,19 +62,19 @@ export function aggregate(answers: readonly InstanceAnswer[], key: string): Aggr
   return { items, conflicts, furtherConflicts: conflictsFound - conflicts.length, failures };
 }
 
-/** The objects of one answer, or why it has none that can be merged. */
+/** Returns a response's objects, or the reason why they cannot be merged. */
 function itemsOf({ body: bytes, status, type }: Answer, key: string): readonly Item[] | string {
-  if (status < 200 || status > 299) return `its answer has the status ${status}`;
+  if (status < 200 || status > 299) return `its response has the status ${status}`;
   const { body } = shownBody(bytes, type);
   const items: readonly unknown[] = Array.isArray(body) ? body : [body];
   const isObject = (item: unknown): item is Item => typeof item === 'object' && item !== null && !Array.isArray(item);
-  if (!items.every(isObject)) return 'its answer is neither a JSON object nor a list of them';
+  if (!items.every(isObject)) return 'its response is neither a JSON object nor a list of them';
   const isNamed = (item: Item): boolean => {
     const name = Object.hasOwn(item, key) ? item[key] : undefined;
     return typeof name === 'number' || (typeof name === 'string' && name.length <= aggregateBounds.keyUnitsMax);
   };
   const unnamed = items.findIndex((item) => !isNamed(item));
   if (unnamed === -1) return items;
-  const wanted = `a number or a text of up to ${aggregateBounds.keyUnitsMax} characters`;
-  return `object ${unnamed + 1} of its answer has no field ${JSON.stringify(key)} with ${wanted}`;
+  const wanted = `a number or a string of up to ${aggregateBounds.keyUnitsMax} characters`;
+  return `object ${unnamed + 1} of its response has no field ${JSON.stringify(key)} with ${wanted}`;
 }

@@ -4,24 +4,24 @@ import { Problem } from '../problem.ts';
 const shownMax = 80;
 
 /**
- * The parameters of an address or a form.
+ * Parses a query string or form.
  *
- * @throws Problem 400 for escapes that URLSearchParams would replace by other characters
+ * @throws Problem 400 for escapes that are not valid UTF-8, which URLSearchParams would silently replace
  */
 export function parametersOf(text: string): URLSearchParams {
   for (const [escapes] of text.matchAll(/(?:%[0-9a-f]{2})+/gi)) {
     if (isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex'))) continue;
-    throw new Problem(400, `${escapes} is not text in UTF-8`);
+    throw new Problem(400, `${escapes} is not valid UTF-8`);
   }
   return new URLSearchParams(text);
 }
 
-/** The values that a caller gives by name: parameters of an address, or fields of a form. */
+/** A request's query parameters or form fields. */
 export class FormFields {
   readonly #values = new Map<string, string[]>();
 
   /**
-   * @param known Names that may be given. `meta.` stands for all that begin so.
+   * @param known Names that may be given. `meta.` matches any name with that prefix.
    * @throws Problem 400 for another name, or an empty value
    */
   constructor(given: Iterable<readonly [string, string]>, known: readonly string[]) {
@@ -30,7 +30,7 @@ export class FormFields {
       if (!isKnown) {
         const names = known.map((each) => (each === 'meta.' ? 'meta.KEY' : each)).join(', ');
         const hint = known.includes('path') ? '; in `path`, write & as %26' : '';
-        throw new Problem(400, `${shown(name)} is unknown here; known are ${names}${hint}`);
+        throw new Problem(400, `${shown(name)} is unknown here; valid names are ${names}${hint}`);
       }
       if (value === '' || name === 'meta.') throw new Problem(400, `${name}: is empty; give a value, or leave it out`);
       this.#values.set(name, [...(this.#values.get(name) ?? []), value]);
@@ -69,7 +69,7 @@ export class FormFields {
   }
 }
 
-/** As JSON, cut if it is long. */
+/** Quotes a value for an error message, truncating it if long. */
 export function shown(text: string): string {
   return JSON.stringify(text.length <= shownMax ? text : `${text.slice(0, shownMax)}...`);
 }

@@ -28,16 +28,16 @@ import type { Ask } from '../grpc/reflection.ts';
 import { bodyText } from '../http/request-body.ts';
 import type { ServiceTypes } from '../grpc/service-types.ts';
 
-/** Of the HTTP message alone. */
+/** HTTP headers that are not forwarded as gRPC metadata. */
 const httpOnly = ['host', 'accept', 'accept-encoding', 'content-encoding', 'content-length', 'content-type'];
 
-/** A call with JSON, wherever its answer goes. */
+/** A JSON request, independent of where its response goes. */
 export interface JsonRequest extends SharedCall {
   readonly service: Pick<CalledService, 'name' | 'resolver'>;
   readonly span?: CallSpan | undefined;
 }
 
-/** Of answers that are streams: a line for each message. */
+/** The content type of streamed responses: one line per message. */
 export const linesType = 'application/jsonl';
 
 export interface JsonService {
@@ -50,7 +50,7 @@ export interface MethodPath {
   readonly method: string;
 }
 
-/** What an instance gets, and what its answer is read with. */
+/** An encoded request, with the types to decode its response. */
 interface JsonMessage {
   readonly path: string;
   readonly method: DescMethod;
@@ -70,7 +70,7 @@ export class JsonCall {
     this.#signal = signal;
   }
 
-  /** Rejects with Problem if no instance could take the call. */
+  /** Encodes the request. Rejects with Problem if no instance could accept it. */
   async prepare({ method: name, service }: MethodPath, body: Buffer): Promise<JsonMessage> {
     const find = (types: FileRegistry): DescMethod | undefined =>
       types.getService(service)?.methods.find((each) => each.name === name);
@@ -78,13 +78,13 @@ export class JsonCall {
     const method = find(types);
     if (method === undefined) throw new Problem(404, `${service} has no method ${name}`);
     if (method.methodKind === 'client_streaming' || method.methodKind === 'bidi_streaming') {
-      throw new Problem(501, `${name} takes a stream of messages, and JSON is one; call it over gRPC`);
+      throw new Problem(501, `${name} takes a stream of messages, but JSON carries only one; call it over gRPC`);
     }
     return { path: `/${service}/${name}`, method, types, bytes: encoded(method, body, types) };
   }
 
   /**
-   * Resolves when an instance has begun to answer. Rejects with Problem, as the body of the answer does.
+   * Resolves when the response starts. Both the promise and the response body fail with Problem.
    *
    * @param endpoint The instance that gets it; default: any of the service.
    */
@@ -108,12 +108,12 @@ export class JsonCall {
     }
     await this.#expectOk(answer);
     if (isEmpty && method.methodKind === 'unary') {
-      throw new Problem(502, `${method.name} has answered without a message`);
+      throw new Problem(502, `${method.name} responded without a message`);
     }
   }
 
   readonly #ask: Ask = async (path, messages) => {
-    // Any instance: one that is gone would leave the types unknown for all.
+    // Use any instance, so that one dead instance cannot block reflection for all.
     const answer = await this.#begin(path, messages, this.#call.service.resolver);
     const answers = await all(messagesOf(answer));
     const { code, message } = await statusOf(answer);
@@ -147,7 +147,7 @@ export class JsonCall {
     throw new Problem(httpStatuses[code], message, {}, more);
   }
 
-  /** What the status says beside its message, as JSON where the server knows the types. */
+  /** Returns the status details, decoded to JSON where their types are known. */
   #details({ details }: GrpcStatus): Promise<readonly JsonValue[]> {
     return Promise.all(
       detailsIn(details).map(async ({ type, value }) => {
@@ -163,7 +163,7 @@ export class JsonCall {
   }
 }
 
-/** Leads to this instance, whatever has been tried. */
+/** A resolver that always picks this endpoint. */
 function only(endpoint: ResolvedEndpoint): CalledService['resolver'] {
   const done = (): void => undefined;
   return { ageMs: 0, avoided: 0, endpoints: [endpoint], pick: () => ({ ...endpoint, done }) };
@@ -175,7 +175,7 @@ export async function all(messages: AsyncIterable<Buffer>): Promise<readonly Buf
   return gathered;
 }
 
-/** Ends where the instance breaks off: the status says more. */
+/** Ends quietly if the instance aborts the stream, because the status is more informative. */
 async function* messagesOf({ stream }: GrpcAnswer, bytesMax?: number): AsyncGenerator<Buffer, void, undefined> {
   try {
     yield* messagesIn(stream, bytesMax);
@@ -187,7 +187,7 @@ async function* messagesOf({ stream }: GrpcAnswer, bytesMax?: number): AsyncGene
 async function statusOf(answer: GrpcAnswer): Promise<GrpcStatus> {
   await answer.ended;
   const status = statusIn(answer.trailers ?? {});
-  if (status === undefined) throw new Problem(502, 'the instance has broken off its answer');
+  if (status === undefined) throw new Problem(502, 'the instance aborted its response');
   return status;
 }
 
@@ -197,7 +197,7 @@ function encoded({ input }: DescMethod, body: Buffer, registry: FileRegistry): U
   try {
     return toBinary(input, fromJson(input, parseForProto(text, input), { registry }));
   } catch (error) {
-    throw new Problem(400, `the body is no ${input.typeName}: ${(error as Error).message}`);
+    throw new Problem(400, `the body is not a valid ${input.typeName}: ${(error as Error).message}`);
   }
 }
 
@@ -206,7 +206,7 @@ function decoded({ output }: DescMethod, message: Buffer, registry: FileRegistry
   try {
     return toJsonString(output, fromBinary(output, message), { registry });
   } catch (error) {
-    throw new Problem(502, `the answer is no ${output.typeName}: ${(error as Error).message}`);
+    throw new Problem(502, `the response is not a valid ${output.typeName}: ${(error as Error).message}`);
   }
 }
 

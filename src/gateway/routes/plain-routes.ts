@@ -18,13 +18,13 @@ import { conditionNames, Selection } from '../selection.ts';
 export interface PlainRoutesOptions {
   readonly client: RollcallClient;
   readonly config: GatewayConfig;
-  /** Of each service of the configuration, by name. */
+  /** The resolver of each configured service, by name. */
   readonly resolvers: ReadonlyMap<string, ServiceResolver>;
   readonly grpcJson: () => Promise<GrpcJson>;
   readonly clock: Clock;
 }
 
-/** The routes of the gateway itself. */
+/** The gateway's built-in routes. */
 export class PlainRoutes {
   readonly #options: PlainRoutesOptions;
   readonly #registration: Registration;
@@ -63,7 +63,7 @@ export class PlainRoutes {
 
   async #query(call: PlainCall): Promise<PlainAnswer> {
     const { method } = call.request;
-    if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'ask /query by GET', { allow: 'GET, HEAD' });
+    if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'use GET for /query', { allow: 'GET, HEAD' });
     const fields = new FormFields(call.query, ['name', ...conditionNames, 'all']);
     const withAll = fields.flag('all');
     const { endpoints, registered } = await this.#select(call, fields);
@@ -108,7 +108,7 @@ export class PlainRoutes {
     const prepare = speaksGrpcAlone(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
       : overHttp(shared, clock);
-    // A fallback replaces instances for single calls. A call to all of them stays here.
+    // Fallbacks apply only to single calls. A dispatch stays in the local cluster.
     const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
     return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs, describeFailure });
   }
@@ -121,7 +121,7 @@ export class PlainRoutes {
   }
 }
 
-/** Instances in the answer to one question. */
+/** The maximum number of instances in a /query response. */
 const listedMax = 10_000;
 const callNames = ['name', 'path', ...conditionNames];
 
@@ -138,14 +138,14 @@ function withCallable(resolver: ServiceResolver, fields: FormFields): ServiceRes
   throw new Problem(503, `no instance of ${resolver.service} can be called in this way${left}; ${hint}`);
 }
 
-/** What the instance gets: a request line takes no spaces, and nothing beyond ASCII. */
+/** Returns the upstream path, escaped because a request line allows neither spaces nor non-ASCII characters. */
 function pathOf(fields: FormFields): string {
   const path = fields.one('path') ?? '/';
   if (!path.startsWith('/')) throw new Problem(400, 'path: must begin with /');
   return path.replace(/[^!"$-~]+/g, encodeURIComponent);
 }
 
-/** What speaks against a call; '': nothing. */
+/** Returns why an instance is not callable; '' if it is. */
 function hindrance({ condition, status }: Instance): string {
   const { drain, failure } = condition ?? {};
   return [

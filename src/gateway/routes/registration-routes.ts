@@ -26,7 +26,7 @@ interface Change extends PlainAnswer {
   readonly revision: number | undefined;
 }
 
-/** Registers instances for programs without a client library. It remembers nothing: each call says everything. */
+/** Registers instances for programs without a client library. Stateless: each request carries all the data. */
 export class Registration {
   readonly #client: RollcallClient;
   readonly #namespaceOf: (service: string) => string;
@@ -82,7 +82,7 @@ export class Registration {
     }
   }
 
-  /** The next call through this gateway is to find things as they are now. */
+  /** Waits until the resolver has seen the write, so that the next request through this gateway sees it too. */
   async #noticed(resolver: ServiceResolver, revision: number): Promise<void> {
     const untilMs = this.#clock.monotonicMs() + noticeMsMax;
     while (resolver.revision < revision && this.#clock.monotonicMs() < untilMs) {
@@ -99,7 +99,7 @@ export class Registration {
   }
 }
 
-/** The fields of a form or of a JSON object, which curl sends as a form as well. */
+/** Parses a form or JSON object. Ignores the content type, because curl labels JSON as a form too. */
 function entriesOf(body: Buffer): Iterable<readonly [string, string]> {
   const text = bodyText(body).trim();
   if (!text.startsWith('{')) return parametersOf(text);
@@ -107,22 +107,22 @@ function entriesOf(body: Buffer): Iterable<readonly [string, string]> {
   try {
     object = JSON.parse(text) as Record<string, unknown>;
   } catch (error) {
-    throw new Problem(400, `the body is no valid JSON: ${error instanceof Error ? error.message : ''}`);
+    throw new Problem(400, `the body is not valid JSON: ${error instanceof Error ? error.message : ''}`);
   }
   return Object.entries(object).flatMap(([name, value]): (readonly [string, string])[] => {
     if (name === 'tags' && Array.isArray(value)) return value.map((each) => ['tag', textOf('tags', each)]);
     if (name === 'metadata' && typeof value === 'object' && value !== null) {
       return Object.entries(value).map(([key, each]) => [`meta.${key}`, textOf(`metadata.${key}`, each)]);
     }
-    if (name === 'tags') throw new Problem(400, 'tags: is no list; write one, such as ["blue"]');
+    if (name === 'tags') throw new Problem(400, 'tags: is not a list; write one, such as ["blue"]');
     return [[name, name === 'weight' && typeof value === 'number' ? `${value}` : textOf(name, value)]];
   });
 }
 
-/** A number would lose what distinguishes the versions 1.1 and 1.10. */
+/** Rejects numbers, which cannot distinguish version 1.1 from 1.10. */
 function textOf(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
-  throw new Problem(400, `${name}: is ${JSON.stringify(value)}; write a text in quotes`);
+  throw new Problem(400, `${name}: is ${JSON.stringify(value)}; write a quoted string`);
 }
 
 function instanceOf(service: string, namespace: string, fields: FormFields, request: IncomingMessage) {
@@ -144,7 +144,7 @@ function instanceOf(service: string, namespace: string, fields: FormFields, requ
   } satisfies InstanceInput;
 }
 
-/** What registers the same twice means the same instance. What operators and checks say of it does not count. */
+/** Compares the registered fields only, ignoring drains and check results. */
 function isSame(known: Instance, wanted: ReturnType<typeof instanceOf>): boolean {
   return Object.entries(wanted).every(([name, value]) => isDeepStrictEqual(known[name as keyof Instance], value));
 }
@@ -172,7 +172,7 @@ function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly ho
   };
   if (found === undefined || found.port === 0)
     return refuse('write host:port, such as 10.0.0.7:8080, or the port alone');
-  // Only the machine of the gateway itself may send others to ports there that are for this machine alone.
+  // Only callers on the gateway's own machine may register loopback addresses.
   const allowsLoopback = caller !== undefined && isLoopback(caller);
   const problem = targetProblem(found.host, found.port, { listening: [], allowsLoopback, networks: [] });
   if (problem === 'not an IP address') return refuse('write the IP address: a name could lead anywhere later');
@@ -180,7 +180,7 @@ function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly ho
   return found;
 }
 
-/** Without the prefix of IPv4 addresses on a socket for IPv6. */
+/** Returns the caller's address, without the prefix of IPv4-mapped IPv6 addresses. */
 function callerAddress({ socket }: IncomingMessage): string | undefined {
   return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, '');
 }

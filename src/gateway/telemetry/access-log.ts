@@ -4,7 +4,7 @@ import type { CallReport } from './call-record.ts';
 
 const gatherMs = 100;
 
-/** Logs each call. Calls of a short time go out together: a write for each would cost more than the line. */
+/** Logs each call. Lines are batched briefly, because one write per call would cost more than formatting it. */
 export class AccessLog {
   readonly #logger: Pick<Logger, 'info'>;
   readonly #clock: Clock;

@@ -8,18 +8,18 @@ import { InstanceProblem, Problem } from '../problem.ts';
 
 /** A call that has ended, for the access log and the metrics. */
 export interface CallReport {
-  /** '': none that the gateway serves. */
+  /** '' if the request named no configured service. */
   readonly service: string;
   /** '': the gateway does not know the caller. */
   readonly caller: string;
   readonly method: string;
   readonly path: string;
-  /** Of HTTP; for gRPC the one that says the same. */
+  /** The HTTP status, or its equivalent for a gRPC call. */
   readonly status: number;
   readonly durationMs: number;
-  /** Why the caller has got no answer of an instance. */
+  /** Why the caller got no response from an instance. */
   readonly problem: string | undefined;
-  /** Of a call that is recorded, or whose instance has failed. */
+  /** Set if the call is traced or its instance failed. */
   readonly traceId?: string | undefined;
 }
 
@@ -34,7 +34,7 @@ export interface CallRecordOptions {
 const traceIdBytes = 16;
 const loggedFailuresMax = 20;
 
-/** Gathers what is known of a call until it ends. */
+/** Collects a call's telemetry until it ends. */
 export class CallRecord {
   service = '';
   problem: Problem | undefined;
@@ -59,7 +59,7 @@ export class CallRecord {
     this.#beganMs = options.clock.monotonicMs();
   }
 
-  /** From now on, the headers of the call name its span, for all instances that get them. */
+  /** Records the caller, starts the span, and injects its context into the headers that instances receive. */
   admit(caller: Caller, isStream = false): void {
     this.#caller = caller;
     const { spans } = this.#options;
@@ -69,7 +69,7 @@ export class CallRecord {
     if (this.span !== undefined) Object.assign(this.#headers, this.span.headers());
   }
 
-  /** What the caller is told. Strangers learn nothing about instances: the log has that, under the trace id. */
+  /** Returns the problem to send. For anonymous callers, instance details go only to the log, under the trace id. */
   refuse(problem: Problem): Problem {
     this.problem = problem;
     if (!(problem instanceof InstanceProblem)) return problem;
@@ -79,7 +79,7 @@ export class CallRecord {
     return new Problem(problem.status, message, {}, { traceId });
   }
 
-  /** The same for one of several instances that a request calls. Errors of connections contain the address. */
+  /** Like `refuse`, for one instance in a dispatch. Connection errors contain the instance's address. */
   describeFailure(id: string, error: Error): string {
     if (this.#caller?.hasToken) return error.message;
     const { code } = callFailure(error);
@@ -98,7 +98,7 @@ export class CallRecord {
     return this.#traceId;
   }
 
-  /** @param grpcCode Of a call over gRPC. */
+  /** @param grpcCode Set for gRPC calls. */
   end(status: number, grpcCode?: string): void {
     const { clock, onCall } = this.#options;
     const { service, span } = this;

@@ -4,7 +4,7 @@ import type { ServedService } from '../listener/gateway-server.ts';
 
 const buckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
-/** The metrics of one gateway. Services are those of the configuration; callers choose no label. */
+/** A gateway's metrics. Service labels come from the configuration, never from callers. */
 export class GatewayMetrics {
   readonly contentType: string;
   readonly #registry = new Registry();
@@ -16,7 +16,7 @@ export class GatewayMetrics {
   });
   readonly #seconds = new Histogram({
     name: 'rollcall_gateway_call_seconds',
-    help: 'From the head of a call to the end of its answer.',
+    help: 'Time from the request headers to the end of the response.',
     labelNames: ['service'],
     buckets,
     registers: [this.#registry],

@@ -150,7 +150,10 @@ describe('JSON for a gRPC service', () => {
       404,
       expect.stringContaining('shop.v1.Shops'),
     ]);
-    expect(await refusal(await post('shop.v1.Orders/Hang', {}))).toEqual([504, 'no answer of greeter within 300 ms']);
+    expect(await refusal(await post('shop.v1.Orders/Hang', {}))).toEqual([
+      504,
+      'no response from greeter within 300 ms',
+    ]);
     const silent = await shop([]);
     expect(await refusal(await silent.post('shop.v1.Orders/Echo', {}))).toEqual([
       501,

@@ -232,7 +232,7 @@ describe('the gateway tells gRPC callers', () => {
     const { port } = server.address() as AddressInfo;
     const gateway = await gatewayTo([{ port }]);
     await expect(clientOf(gateway).call('echo')).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE });
-    await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection broke off`);
+    await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection was lost`);
   });
 
   it('why it refuses a call', async () => {

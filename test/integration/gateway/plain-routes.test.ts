@@ -133,18 +133,20 @@ describe('POST /register', () => {
     const { instances } = await client.discover({ service: 'web', filter: { ids: ['json'] } });
     expect(instances).toMatchObject([{ version: '1.10', tags: ['a,b'], metadata: { 'ü=': '&' } }]);
     const body = JSON.stringify({ ...fields, version: 1.1 });
-    expect(await detail(ask('/register', { method: 'POST', body }))).toBe(
-      '400 version: is 1.1; write a text in quotes',
-    );
+    expect(await detail(ask('/register', { method: 'POST', body }))).toBe('400 version: is 1.1; write a quoted string');
     const tagged = JSON.stringify({ ...fields, tags: 'blue' });
-    expect(await detail(ask('/register', { method: 'POST', body: tagged }))).toMatch(/^400 tags: is no list/);
+    expect(await detail(ask('/register', { method: 'POST', body: tagged }))).toMatch(/^400 tags: is not a list/);
   });
 
   it.each([
     ['a missing address', { name: 'web' }, /^400 address: is missing; write host:port, or the port alone/],
     ['a missing name', { address: '80' }, /^400 name: is missing/],
     ['a service that is not served', { name: 'other', address: '80' }, /^404 this gateway does not serve other/],
-    ['an unknown field', { name: 'web', adress: '80' }, /^400 "adress" is unknown here; known are name, id, address,/],
+    [
+      'an unknown field',
+      { name: 'web', adress: '80' },
+      /^400 "adress" is unknown here; valid names are name, id, address,/,
+    ],
     ['an empty value', { name: 'web', address: '' }, /^400 address: is empty/],
     ['a port out of range', { name: 'web', address: '127.0.0.1:0' }, /^400 address: is "127.0.0.1:0"; write host:port/],
     ['a host name', { name: 'web', address: 'a.example:80' }, /^400 address: .* write the IP address/],
@@ -161,8 +163,8 @@ describe('POST /register', () => {
     const send = (body: Buffer | string) => detail(ask('/register', { method: 'POST', body }));
     const form = 'name=web&address=80&meta.owner=';
     expect(await send(Buffer.from(`${form}José`, 'latin1'))).toBe('400 the body is not in UTF-8');
-    expect(await send(`${form}Jos%E9`)).toBe('400 %E9 is not text in UTF-8');
-    expect(await detail(ask('/query?name=web&version=%E9'))).toBe('400 %E9 is not text in UTF-8');
+    expect(await send(`${form}Jos%E9`)).toBe('400 %E9 is not valid UTF-8');
+    expect(await detail(ask('/query?name=web&version=%E9'))).toBe('400 %E9 is not valid UTF-8');
   });
 
   it('sends others to no loopback address for a caller behind a proxy', async () => {
@@ -243,7 +245,7 @@ describe('GET /query', () => {
     ['all=yes', /^400 all: is "yes"; write true or false/],
     ['zone=', /^400 zone: is empty/],
     ['protocol=a&protocol=b', /^400 protocol: is given 2 times/],
-    ['role=r', /^400 "role" is unknown here; known are name, version, protocol, zone, tag, meta.KEY, all$/],
+    ['role=r', /^400 "role" is unknown here; valid names are name, version, protocol, zone, tag, meta.KEY, all$/],
   ])('refuses %s', async (conditions, message) => {
     expect(await detail(ask(`/query?name=asked&${conditions}`))).toMatch(message);
   });
@@ -310,7 +312,7 @@ describe('/dispatch', () => {
       { id: 'b', status: 500, body: '7' },
       { id: 'c', status: 200, body: '/wA=', encoding: 'base64' },
       { id: 'd', error: 'socket hang up' },
-      { id: 'e', error: 'its answer has more than 1048576 bytes' },
+      { id: 'e', error: 'its response has more than 1048576 bytes' },
     ]);
   });
 
@@ -347,7 +349,7 @@ it('/aggregate merges objects by their key, and lists conflicts and failures', a
     items: [{ sku: 1, stock: 5, price: 3 }, { sku: 2 }],
     conflicts: [{ key: 1, field: 'stock', id: 'b', value: 6 }],
     furtherConflicts: 0,
-    failures: [{ id: 'c', error: expect.stringMatching(/^object 1 of its answer has no field "sku"/) }],
+    failures: [{ id: 'c', error: expect.stringMatching(/^object 1 of its response has no field "sku"/) }],
   });
   expect(await detail(ask('/aggregate?name=merged'))).toMatch(/^400 key: is missing/);
 });
@@ -424,9 +426,9 @@ describe('calls to all instances of a gRPC service', () => {
       return (json as readonly { error: string }[])[0]?.error;
     };
     // In base64 it is longer by a third.
-    expect(await error('/dispatch?name=shop', 'Fill', 900_000)).toBe('its answer has more than 1048576 bytes');
+    expect(await error('/dispatch?name=shop', 'Fill', 900_000)).toBe('its response has more than 1048576 bytes');
     expect(await error('/dispatch?name=shop', 'Fill', 1024 * 1024)).toMatch(
-      /^the answer has \d+ bytes, more than 1048576;/,
+      /^the response has \d+ bytes, more than 1048576;/,
     );
     expect(await error('/dispatch?name=slow', 'Hang', 0)).toBe('no answer within 300 ms');
   });
@@ -451,7 +453,7 @@ describe('calls to all instances of a gRPC service', () => {
 
   it('are refused at once if no instance could take them', async () => {
     for (const route of ['/invoke?name=shop', '/dispatch?name=shop', '/aggregate?name=shop&key=id']) {
-      expect(await detail(post(route, 'Echo', { orderID: 1 }))).toMatch(/^400 the body is no shop.*"orderID"/);
+      expect(await detail(post(route, 'Echo', { orderID: 1 }))).toMatch(/^400 the body is not a valid shop.*"orderID"/);
       expect(await detail(post(route, 'Gone', {}))).toBe('404 shop.v1.Orders has no method Gone');
       expect(await detail(post(route, 'Send', {}))).toMatch(/^501 Send takes a stream/);
     }

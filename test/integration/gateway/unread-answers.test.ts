@@ -29,11 +29,11 @@ it('Answers that callers do not read take a bounded amount of memory, for a boun
   const slow = add(bytesMax - 1);
   add(1).read();
   const last = add(1);
-  expect(() => add(1)).toThrow('too many answers wait for their callers; try again');
+  expect(() => add(1)).toThrow('too many unread responses; try again');
   last.read();
   clock.advance(msMax);
   expect([slow.isCutOff, last.isCutOff]).toEqual([true, false]);
   slow.read();
   add(bytesMax);
-  expect(() => add(1)).toThrow('too many answers');
+  expect(() => add(1)).toThrow('too many unread responses');
 });
