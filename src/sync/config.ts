@@ -18,22 +18,22 @@ import { type Kind, kinds, targetKinds } from './kinds.ts';
 const example = 'cluster-configs/sync.yaml';
 const namesMax = 10_000;
 const registriesMax = 100;
-/** Fits ids of instances, names of nodes in Consul, and labels in Kubernetes. */
+/** Valid in instance ids, Consul node names and Kubernetes labels. */
 const registryName = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
 
 const line = (instead: string) => matching(/^\P{Cc}{0,1024}$/u, instead);
 
 const services = () =>
-  listOf(matching(/^(?:[^*\p{Cc}]{1,512}\*?|\*)$/u, 'write the name of a service, or its beginning and "*"'), {
+  listOf(matching(/^(?:[^*\p{Cc}]{1,512}\*?|\*)$/u, 'write the name of a service, or a prefix followed by "*"'), {
     other: 'write a list of services, such as [web, "billing-*"], or ["*"] for all',
     max: namesMax,
-    tooMany: `has more than ${namesMax} names; write their beginnings, such as "billing-*"`,
+    tooMany: `has more than ${namesMax} names; use prefixes, such as "billing-*"`,
   }).default([]);
 
 const registrySchema = z.strictObject({
   kind: choice(kinds),
   url: line('write where the registry is, such as "http://127.0.0.1:8500"').default(''),
-  scope: line('write a text, such as "shop"').default(''),
+  scope: line('write a string, such as "shop"').default(''),
   namespace: matching(/^[a-z0-9.-]{1,128}$/, 'write 1 to 128 of a-z, 0-9, "-" and "."').default('default'),
   import: services(),
   export: services(),
@@ -82,7 +82,7 @@ export async function loadSyncConfig(
   return syncConfigOf(await readConfigText(path, workingDirectory, example), path, workingDirectory, environment);
 }
 
-/** The same from the text of a file. */
+/** Parses and validates the text of a configuration file. */
 export function syncConfigOf(
   text: string,
   path: string,
@@ -103,7 +103,7 @@ export function syncConfigOf(
   if (!parsed.success || problems.length > 0) {
     throw new FileError(problems.map((each) => document.problem(each.path, each.text)).sort((a, b) => a.line - b.line));
   }
-  // Relative to the file, so that a folder with all of them can be moved.
+  // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
   const registries = entries.map(([name, each]) => {
     const files = (['tokenFile', 'passwordFile', 'ca', 'certificate', 'key'] as const)
@@ -115,9 +115,9 @@ export function syncConfigOf(
 }
 
 /**
- * A registry that the command line describes.
+ * Builds a registry configuration from command-line options.
  *
- * @returns Otherwise the first mistake; no key: it is in the name.
+ * @returns The configuration, or the first error. An empty `key` means that the name is invalid.
  */
 export function givenRegistry(
   name: string,
@@ -130,7 +130,7 @@ export function givenRegistry(
   return mistake === undefined ? withDefaults({ ...parsed.data, name }) : { key, mistake };
 }
 
-/** Keys that mean nothing for some kinds. */
+/** The keys that each kind does not support. */
 const unusedKeys: Readonly<Record<Kind, readonly (keyof CheckedRegistry)[]>> = {
   consul: [],
   kubernetes: ['user'],
@@ -147,14 +147,14 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
   const renamed = Object.values(rename);
   const wrongUrl = urlMistake(registry);
   const checks: readonly (readonly [isWrong: boolean, key: string, text: string])[] = [
-    [!registryName.test(name), '', 'is no name for a registry; write 1 to 40 of a-z, 0-9 and "-", such as "consul"'],
+    [!registryName.test(name), '', 'is not a registry name; write 1 to 40 of a-z, 0-9 and "-", such as "consul"'],
     [wrongUrl !== undefined, 'url', wrongUrl ?? ''],
     [
       registry.export.length > 0 && !targetKinds.includes(kind),
       'export',
       `is not possible for ${kind}; Rollcall writes to ${targetKinds.join(' and ')}`,
     ],
-    [isPath && !/^(?:\/[^/]+)*$/.test(scope), 'scope', 'is no path; write one such as "/services"'],
+    [isPath && !/^(?:\/[^/]+)*$/.test(scope), 'scope', 'is not a path; write one such as "/services"'],
     [new Set(renamed).size < renamed.length, 'rename', 'gives two services the same name; give each its own'],
     [(certificate === '') !== (key === ''), 'certificate', 'and `key` belong together; write both'],
     [(user === '') !== (passwordFile === ''), 'user', 'and `passwordFile` belong together; write both'],
@@ -172,7 +172,7 @@ function urlMistake({ kind, url }: CheckedRegistry): string | undefined {
   if (kind === 'kubernetes' && url === '') return undefined;
   const urls = servers.map((each) => (URL.canParse(each) ? new URL(each) : undefined));
   if (urls.some((each) => each === undefined || !/^https?:$/.test(each.protocol) || each.search !== '')) {
-    return 'is no URL of http or https; write one such as "http://127.0.0.1:8500", or several with commas';
+    return 'is not an http or https URL; write one such as "http://127.0.0.1:8500", or several with commas';
   }
   const hasSecret = urls.some((each) => each?.username !== '' || each.password !== '');
   return hasSecret
@@ -184,7 +184,7 @@ export function serversIn(url: string): readonly string[] {
   return url.split(',').map((each) => each.trim());
 }
 
-/** In a pod, Kubernetes says where its server is and gives credentials. */
+/** Applies the in-cluster defaults for the Kubernetes API server and credentials. */
 function withDefaults(config: RegistryConfig): RegistryConfig {
   if (config.kind !== 'kubernetes' || config.url !== '') return config;
   const account = '/var/run/secrets/kubernetes.io/serviceaccount';

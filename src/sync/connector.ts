@@ -1,17 +1,17 @@
-// What a sync needs of a registry. Rollcall is one of them.
+// The interface between a sync and a registry, including Rollcall itself.
 import type { Endpoint } from '../client/types.ts';
 
-/** An original, in the names of the registry that has it. */
+/** A source instance, named as in its own registry. */
 export interface Original {
   /** Unique within its service. */
   readonly id: string;
   readonly endpoints: readonly Endpoint[];
   /** Only `up` may be called. */
   readonly status: 'up' | 'starting' | 'draining' | 'down';
-  /** For people: where it is within its registry, besides service and id. */
+  /** For display: its location in the registry, besides service and id. */
   readonly place?: string | undefined;
   readonly version?: string | undefined;
-  /** 100 is the usual one. */
+  /** Default 100. */
   readonly weight?: number | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
@@ -19,24 +19,24 @@ export interface Original {
   readonly region?: string | undefined;
 }
 
-/** A record of which no copy can be made. */
+/** A record that cannot be copied. */
 export interface Unusable {
   readonly id: string;
-  /** For people: the id of the original, if `id` is that of a copy. */
+  /** For display: the id of the original, if `id` is that of a copy. */
   readonly original?: string;
   readonly reason: string;
 }
 
 export type Found = Original | Unusable;
 
-/** What a source has now. */
+/** An update from a source. */
 export interface News {
   /** Each service with all its instances. The same array as before means that nothing has changed. */
   readonly services: ReadonlyMap<string, readonly Found[]>;
   /**
-   * - `list`: these are all services. What is missing may be a fault of the source.
-   * - `list-after-restart`: the same, and the source has lost or gone back on its state.
-   * - `events`: the source has reported each change of these services. Without any: it still answers.
+   * - `list`: all services. Missing entries may be due to a source failure.
+   * - `list-after-restart`: like `list`, after the source lost or rolled back its state.
+   * - `events`: the source has reported each change of these services. An empty update is a heartbeat.
    */
   readonly kind: 'list' | 'list-after-restart' | 'events';
 }
@@ -45,22 +45,22 @@ export const noNews: News = { kind: 'events', services: new Map() };
 
 export interface Source {
   /**
-   * First a complete list, then each change, until the signal is aborted. Throws if the source fails, is silent, or
-   * may have shortened a list. May leave out services that are not wanted.
+   * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or
+   * may have truncated a list. May omit services that are not selected.
    */
   follow(signal: AbortSignal): AsyncIterable<News>;
 }
 
-/** A copy, in the names of the registry that has it or gets it. */
+/** A copied instance, named as in the target registry. */
 export interface Copy {
   readonly service: string;
   readonly id: string;
   readonly isCallable: boolean;
-  /** All of it, as JSON. Equal copies have equal texts. */
+  /** The copy as canonical JSON, for comparison. */
   readonly content: string;
-  /** For people: the id of the original. */
+  /** For display: the id of the original. */
   readonly original?: string;
-  /** In other registries: the cluster of Rollcall that has made it. */
+  /** In other registries: the Rollcall cluster that created it. */
   readonly cluster?: string;
 }
 
@@ -69,7 +69,7 @@ export interface RefusedCopy {
   readonly reason: string;
 }
 
-/** The methods that wait reject if the registry fails. */
+/** A registry that receives copies. Async methods reject if it fails. */
 export interface Target {
   /** The copies of this sync, also those that cannot be called. */
   read(signal: AbortSignal): Promise<readonly Copy[]>;
@@ -80,11 +80,11 @@ export interface Target {
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<void>;
   /** Whether the service has instances to call besides these copies. Absent: the target cannot say. */
   hasOthers?(service: string, signal: AbortSignal): Promise<boolean>;
-  /** Removes what the sync has made besides copies. */
+  /** Removes the sync's auxiliary objects. */
   clear?(signal: AbortSignal): Promise<void>;
 }
 
-/** A registry has failed or refused. The message says what to do, and has no secret. */
+/** A registry failed or rejected a request. The message gives advice and contains no secrets. */
 export class SyncError extends Error {
   override readonly name = 'SyncError';
 }
@@ -93,7 +93,7 @@ export function isUnusable<T extends object>(found: T | Unusable): found is Unus
   return 'reason' in found;
 }
 
-/** Groups what a source has found by the names of the services. */
+/** Groups source records by service name. */
 export function byService(found: Iterable<readonly [service: string, found: Found]>): Map<string, Found[]> {
   const services = new Map<string, Found[]>();
   for (const [service, each] of found) {

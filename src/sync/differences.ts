@@ -20,7 +20,7 @@ export interface Orphans {
   readonly missing: readonly Copy[];
   /** The service has no other copy. */
   readonly areLast: boolean;
-  /** Copies of the service that were created since the last look. */
+  /** The number of copies created since the last call to `orphans`. */
   readonly created: number;
 }
 
@@ -33,18 +33,18 @@ interface Mirrored {
   readonly present: Map<string, Copy>;
   /** Not tried again until the original changes, or the target is read again. */
   readonly refused: Map<string, RefusedCopy>;
-  /** Ids of present copies that may go at once. */
+  /** Ids of existing copies that can be removed immediately. */
   readonly removed: Set<string>;
   created: number;
 }
 
-/** Knows what the source has and what the target has, and says what differs. Works in proportion to the changes. */
+/** Diffs the source against the target incrementally, in time proportional to the changes. */
 export class Differences {
   readonly #names: ServiceNames;
   readonly #target: Pick<Target, 'copyOf'>;
   /** By the name in the target. */
   readonly #services = new Map<string, Mirrored>();
-  /** Names of those that may differ. */
+  /** The names of services that may differ. */
   readonly #open = new Set<string>();
   #copies = 0;
 
@@ -57,12 +57,12 @@ export class Differences {
     return this.#copies;
   }
 
-  /** Copies that the target is to have. */
+  /** The number of copies that the target should have. */
   get wanted(): number {
     return [...this.#services.values()].reduce((sum, { wanted }) => sum + wanted.size, 0);
   }
 
-  /** Names of those with copies. */
+  /** The names of services with copies. */
   get services(): readonly string[] {
     return [...this.#services].flatMap(([name, { present }]) => (present.size > 0 ? name : [])).sort();
   }
@@ -74,7 +74,7 @@ export class Differences {
     ]);
   }
 
-  /** What the source says. */
+  /** Applies an update from the source. */
   take({ kind, services }: News): void {
     const changed = new Set<string>();
     for (const [name, { found }] of kind === 'events' ? [] : this.#services) {
@@ -92,7 +92,7 @@ export class Differences {
     for (const name of changed) this.#translate(name, kind === 'events');
   }
 
-  /** All copies that the target has. */
+  /** Replaces the known target state with these copies. */
   read(copies: readonly Copy[]): void {
     for (const { present, refused } of this.#services.values()) {
       present.clear();
@@ -167,7 +167,7 @@ export class Differences {
     const candidates = [...service.found]
       .map(([from, all]) => ({ from, copies: this.#copiesOf(name, from, all) }))
       .filter(({ copies }) => copies.length > 0);
-    // A new name must not take the place of one that is being called.
+    // On a name collision, prefer the service that already has copies in use.
     const rankOf = ({ copies, from }: (typeof candidates)[number]): number =>
       copies.some(({ id }) => present.has(id)) ? 0 : from === name ? 1 : 2;
     const [first, ...others] = candidates.sort((a, b) => rankOf(a) - rankOf(b) || (a.from < b.from ? -1 : 1));
@@ -190,7 +190,7 @@ export class Differences {
     this.#open.add(name);
   }
 
-  /** Only originals are copied, so no copy ever comes back. */
+  /** Skips records that are themselves copies, which prevents loops. */
   #copiesOf(name: string, from: string, all: readonly Found[]): readonly (Copy | Unusable)[] {
     return all.flatMap((each) => {
       if (isUnusable(each)) return each;

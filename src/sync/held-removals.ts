@@ -2,7 +2,7 @@ import type { Copy } from './connector.ts';
 import type { Orphans } from './differences.ts';
 import type { HoldReason, Waiting } from '../format/sync-status.ts';
 
-/** So many callable copies, and this share of all, are many. */
+/** A mass removal affects at least this many callable copies and this share of all copies. */
 const manyMin = 10;
 const manyShare = 0.1;
 
@@ -22,7 +22,7 @@ export interface Circumstances {
   readonly servedByOthers: ReadonlySet<string>;
 }
 
-/** Decides which copies go now. If a fault of the source is as likely as a removal, they stay for a while. */
+/** Decides which copies to remove now. Delays removals that may just as well be caused by a source failure. */
 export class HeldRemovals {
   readonly #waitMs: number;
   /** By service and id. */
@@ -32,7 +32,7 @@ export class HeldRemovals {
     this.#waitMs = waitMs;
   }
 
-  /** @param orphans All of them: a copy that is not among these has its original again. */
+  /** @param orphans All current orphans. Any other copy has its original again. */
   due(orphans: readonly Orphans[], circumstances: Circumstances): readonly Copy[] {
     const { isAfterRestart, nowMs, servedByOthers } = circumstances;
     const before = this.#held;
@@ -45,7 +45,7 @@ export class HeldRemovals {
       const fresh: Held | undefined = reason && { reason, untilMs: nowMs + this.#waitMs };
       const gone = missing.filter((copy) => {
         const held = isAfterRestart ? fresh : (before.get(keyOf(copy)) ?? fresh);
-        // Callers have something else now, and a dead address beside it would cost them calls.
+        // Callers have a replacement, so keeping a dead address would only fail calls.
         const isReplaced = held?.reason === 'last' && (created > 0 || hasOthers);
         if (held === undefined || held.untilMs <= nowMs || isReplaced) return true;
         this.#held.set(keyOf(copy), held);
@@ -55,7 +55,7 @@ export class HeldRemovals {
     });
   }
 
-  /** For each reason: how many wait, and when the last one goes. @param offsetMs Makes Unix time of monotonic time. */
+  /** Counts delayed removals by reason, with the latest deadline. @param offsetMs Unix minus monotonic time. */
   waiting(offsetMs: number): readonly Waiting[] {
     const found = new Map<HoldReason, Waiting>();
     for (const { reason, untilMs } of this.#held.values()) {
@@ -65,7 +65,7 @@ export class HeldRemovals {
     return [...found.values()];
   }
 
-  /** Instances that others have replaced, or that nobody called any more, are no loss. */
+  /** Detects a mass removal. Replaced and uncallable instances do not count as losses. */
   #areMany(orphans: readonly Orphans[], copies: number): boolean {
     const fresh = orphans
       .map(({ created, missing }) => ({ created, gone: missing.filter((copy) => !this.#held.has(keyOf(copy))) }))

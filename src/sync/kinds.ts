@@ -2,5 +2,5 @@
 export const kinds = ['consul', 'kubernetes', 'eureka', 'nacos', 'zookeeper', 'dubbo', 'etcd'] as const;
 export type Kind = (typeof kinds)[number];
 
-/** Those that it can write to as well. */
+/** Registries that a sync can also write to. */
 export const targetKinds: readonly Kind[] = ['consul', 'kubernetes'];

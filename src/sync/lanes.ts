@@ -1,7 +1,7 @@
-/** Calls to one registry at the same time. */
+/** Concurrent requests per registry. */
 const lanesMax = 16;
 
-/** The results in the order of the items. After a failure nothing more begins, and all calls end before it rejects. */
+/** Maps items concurrently, keeping their order. After a failure, starts no more and rejects once all have ended. */
 export async function inLanes<Item, Result>(
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,

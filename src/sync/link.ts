@@ -25,26 +25,26 @@ export interface LinkOptions {
   readonly client: RollcallClient;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** Of the copies that another cluster has made. */
+  /** Take over copies created by another cluster. */
   readonly takesOver: boolean;
   readonly onChanged: (direction: Direction, written: number, removed: number) => void;
 }
 
 export const linkTimes = {
-  /** A change of the status is written after so long at most. */
+  /** The maximum delay before a status change is written. */
   lookMs: 1_000,
-  /** The status says how old the copies are, also after the process has died. */
+  /** The status refresh interval, so that it shows the copies' age even after the process dies. */
   statusMs: 60_000,
   renewMs: 600_000,
-  /** Copies of a source that is silent for longer are left to their lease. */
+  /** If a source is unreachable for longer, its copies' lease is left to expire. */
   silentMsMax: 72 * 3_600_000,
   retryMs: 2_000,
 } as const;
 
-/** Copies that one line of the log names. */
+/** The maximum number of copies listed per log line. */
 const namedMax = 10;
 
-/** Only one process at a time works for a registry. @param waitMs Default: as long as it takes. */
+/** Ensures that only one process syncs a registry. @param waitMs Default: no limit. */
 export function lockRegistry(
   client: RollcallClient,
   name: string,
@@ -59,7 +59,7 @@ export function lockRegistry(
   });
 }
 
-/** The sync with one registry. It works while this process has the lock, and otherwise waits for it. */
+/** Syncs one registry while this process holds the lock, and otherwise waits for the lock. */
 export class Link {
   readonly #options: LinkOptions;
   #mirrors: readonly Mirror[] = [];
@@ -75,12 +75,12 @@ export class Link {
     return this.#options.config.name;
   }
 
-  /** Empty while another process works. */
+  /** Empty while another process holds the lock. */
   get directions(): readonly DirectionStatus[] {
     return this.#mirrors.map(({ status }) => status);
   }
 
-  /** Why it cannot work with the cluster; '': it can. */
+  /** The current error from the Rollcall cluster; '' if there is none. */
   get problem(): string {
     return this.#problem;
   }
@@ -88,13 +88,13 @@ export class Link {
   /** Resolves when the signal is aborted. The copies stay. */
   async run(signal: AbortSignal): Promise<void> {
     const { client, clock, logger } = this.#options;
-    logger.info({}, 'waits until no other process works for this registry');
+    logger.info({}, 'waiting for the sync lock of this registry');
     while (!signal.aborted) {
       let lock: Lock | undefined;
       try {
         lock = await lockRegistry(client, this.name, signal);
         await this.#work(AbortSignal.any([signal, lock.lost]));
-        if (!signal.aborted) logger.warn({}, 'has lost its lock, and waits for it again');
+        if (!signal.aborted) logger.warn({}, 'lost the sync lock; waiting to reacquire it');
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (!signal.aborted) this.#failed(error);
@@ -114,7 +114,7 @@ export class Link {
     this.#mirrors = directions.flatMap((direction) => {
       const way = ways[direction];
       const former = before.find((each) => each.direction === direction);
-      // A direction that the file has lost goes on until its copies are gone.
+      // A direction removed from the configuration keeps running until its copies are gone.
       if (way === undefined || (config[direction].length === 0 && (former?.copies ?? 0) === 0)) return [];
       return new Mirror({
         ...way,
@@ -126,7 +126,7 @@ export class Link {
       });
     });
     this.#problem = '';
-    logger.info({ kind: config.kind, url: config.url }, 'works for this registry');
+    logger.info({ kind: config.kind, url: config.url }, 'syncing this registry');
     try {
       await Promise.all([...this.#mirrors.map((mirror) => mirror.run(signal)), this.#report(ways, signal)]);
     } finally {
@@ -172,8 +172,8 @@ export class Link {
     const { clock, logger } = this.#options;
     const { direction, leftOut, leftOutInstances, problem, waiting } = now;
     if (timeless(problem) !== timeless(before?.problem ?? '')) {
-      if (problem === '') logger.info({ direction }, 'copies again');
-      else logger.warn({ direction, problem }, 'copies nothing, and removes nothing');
+      if (problem === '') logger.info({ direction }, 'sync resumed');
+      else logger.warn({ direction, problem }, 'sync paused: nothing is copied or removed');
     }
     for (const each of waiting) {
       const known = before?.waiting.find(({ reason }) => reason === each.reason)?.copies ?? 0;
@@ -182,25 +182,25 @@ export class Link {
     const fresh = leftOutInstances.filter(
       (each) => !before?.leftOutInstances.some((old) => isDeepStrictEqual(old, each)),
     );
-    for (const each of fresh.slice(0, namedMax)) logger.warn({ direction, ...each, leftOut }, 'leaves an instance out');
+    for (const each of fresh.slice(0, namedMax)) logger.warn({ direction, ...each, leftOut }, 'skipped an instance');
   }
 
   #changed(direction: Direction, written: readonly Copy[], removed: readonly Copy[]): void {
     const { logger, onChanged } = this.#options;
     onChanged(direction, written.length, removed.length);
-    for (const [text, copies] of [['has written copies', written] as const, ['has removed copies', removed] as const]) {
+    for (const [text, copies] of [['wrote copies', written] as const, ['removed copies', removed] as const]) {
       const first = copies.slice(0, namedMax).map(({ id, service }) => `${service}/${id}`);
       if (copies.length > 0) logger.info({ direction, count: copies.length, first }, text);
     }
   }
 
   #failed({ message }: ClientError): void {
-    if (message !== this.#problem) this.#options.logger.warn({ problem: message }, 'cannot work with the cluster');
+    if (message !== this.#problem) this.#options.logger.warn({ problem: message }, 'a cluster request failed');
     this.#problem = message;
   }
 }
 
-/** Without the times, which change all the time. */
+/** Strips timestamps from a status, for change detection. */
 function essenceOf({ currentMs, problem, waiting, ...others }: DirectionStatus): unknown {
   return {
     ...others,

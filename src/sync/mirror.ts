@@ -17,10 +17,10 @@ export interface Way {
 
 export interface MirrorOptions extends Way {
   readonly clock: Clock;
-  /** How long a doubtful removal waits. */
+  /** The delay for suspicious removals. */
   readonly waitMs: number;
   readonly owner: Owner;
-  /** What an earlier process has said. */
+  /** The status written by the previous process. */
   readonly before: DirectionStatus | undefined;
   readonly onChanged: (written: readonly Copy[], removed: readonly Copy[]) => void;
 }
@@ -37,10 +37,10 @@ export const mirrorTimes = {
 const namedServicesMax = 200;
 const namedLeftOutMax = 50;
 const textUnitsMax = 300;
-/** Services of which the target is asked in one step whether it has other instances. */
+/** The maximum number of `hasOthers` queries per step. */
 const askedMax = 100;
 
-/** Whose copies these are. Otherwise a staging cluster with the file of production would remove production's. */
+/** Checks which cluster owns the copies, so that staging with production's config cannot remove production's. */
 export class Owner {
   readonly #clusters: Set<string>;
   #takesOver: boolean;
@@ -112,7 +112,7 @@ export class Mirror {
     };
   }
 
-  /** Tries again after each failure. Resolves when the signal is aborted. */
+  /** Retries after each failure. Resolves when the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!signal.aborted) {
@@ -136,7 +136,7 @@ export class Mirror {
     const stream = source.follow(signal)[Symbol.asyncIterator]();
     const hear = (): Promise<News> => {
       const heard = this.#next(stream, signal);
-      // Nobody waits for it if the target fails first.
+      // Avoids an unhandled rejection if the target fails first.
       heard.catch(() => undefined);
       return heard;
     };
@@ -157,7 +157,7 @@ export class Mirror {
         this.#currentMs = clock.wallMs();
         this.#problem = '';
         if (clock.monotonicMs() >= relistMs) return;
-        // Only now: a watch of Rollcall acknowledges a drain by this, and the copy must be out by then.
+        // Read on only now: this acknowledges a drain on a Rollcall watch, so the copy must already be drained.
         next = hear();
       }
       news = await this.#newsOrTick(next);
@@ -191,7 +191,7 @@ export class Mirror {
     this.#hasRead = true;
   }
 
-  /** New copies come first, so that callers are never without one. */
+  /** Writes before it removes, so that callers always have an instance. */
   async #step(signal: AbortSignal): Promise<void> {
     const { clock, onChanged, target } = this.#options;
     const differences = this.#differences;

@@ -18,7 +18,7 @@ export class ServiceNames {
     );
   }
 
-  /** The names as they were written. Undefined: one of them ends in `*`, so the source must list its services. */
+  /** The configured names; undefined if any ends in `*`, so that the source must list its services. */
   get exact(): readonly string[] | undefined {
     return this.#wanted.some((name) => name.endsWith('*')) ? undefined : this.#wanted;
   }

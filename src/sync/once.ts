@@ -1,4 +1,4 @@
-// What the command line does without a process that runs on: one copy of everything, and the removal of all copies.
+// One-shot operations for the command line: copy everything once, or remove all copies.
 import { SystemClock } from '../base/system-clock.ts';
 import type { RollcallClient } from '../client/client.ts';
 import type { RegistryConfig } from './config.ts';
@@ -43,7 +43,7 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
     const changed = differences.toWrite();
     const refusals = options.isDryRun ? [] : await target.write(changed, signal);
     differences.written(changed, refusals);
-    // Those of other services may come from another run.
+    // Orphans of other services may belong to another run.
     const orphans = differences
       .orphans()
       .filter(({ service }) => names.mayGive(service))

@@ -56,7 +56,7 @@ export async function runSync({ client, config, takesOver }: SyncOptions, signal
   }
 }
 
-/** A process that waits for the lock is well. The port is open to everybody, so it names no problem. */
+/** A process waiting for the lock is healthy. The port is unauthenticated, so error details are omitted. */
 function healthOf(links: readonly Link[]): { readonly serving: boolean; readonly failing: readonly string[] } {
   const failing = links.filter((link) => [link, ...link.directions].some(({ problem }) => problem !== ''));
   return { serving: failing.length === 0, failing: failing.map(({ name }) => name) };

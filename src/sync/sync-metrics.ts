@@ -13,7 +13,7 @@ export class SyncMetrics {
   readonly #removed = this.#counter('rollcall_sync_removals_total', 'Copies that were removed.');
   readonly #active = new Gauge({
     name: 'rollcall_sync_active',
-    help: '1 if this process works for the registry, 0 if it waits for the lock.',
+    help: '1 if this process syncs the registry, 0 if it waits for the lock.',
     labelNames: ['registry'],
     registers: [this.#registry],
   });
@@ -23,7 +23,7 @@ export class SyncMetrics {
     const startMs = clock.wallMs();
     const gauges: readonly (readonly [name: string, help: string, valueOf: (status: DirectionStatus) => number])[] = [
       ['rollcall_sync_copies', 'Copies in the target.', ({ copies }) => copies],
-      ['rollcall_sync_left_out', 'Instances of which no copy can be made.', ({ leftOut }) => leftOut],
+      ['rollcall_sync_left_out', 'Instances that cannot be copied.', ({ leftOut }) => leftOut],
       [
         'rollcall_sync_waiting_removals',
         'Copies that stay for now, although their originals are missing.',

@@ -51,7 +51,7 @@ export interface Ways {
   close(): Promise<void>;
 }
 
-/** Connects to nothing yet. */
+/** Creates the sources and targets without connecting. */
 export function waysOf({ client, clock, cluster, config, isPersistent }: WaysOptions): Ways {
   const http = new RemoteHttp(config);
   const names = new ServiceNames(config, 'import');

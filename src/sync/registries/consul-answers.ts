@@ -1,10 +1,10 @@
-// What source and target share of Consul.
+// Code shared by the Consul source and target.
 import * as z from 'zod';
 import { SyncError } from '../connector.ts';
 import { maybeList, maybeText, pairs } from './fields.ts';
 import type { Call, Remote } from './remote-http.ts';
 
-/** The names of the nodes with copies begin with this. */
+/** The name prefix of nodes that hold copies. */
 export const copyNodePrefix = 'rollcall-sync-';
 
 export const consulService = z.object({
@@ -34,7 +34,7 @@ export interface ConsulAnswer<Value> {
 /**
  * Reads from the datacenter that the scope names.
  *
- * @param mayBeShort The answer is of use even if the token may see only a part of it.
+ * @param mayBeShort Accept a response filtered by ACLs.
  */
 export async function askConsul<Shape extends z.ZodType>(
   { cluster, config, http }: Remote,
@@ -50,7 +50,9 @@ export async function askConsul<Shape extends z.ZodType>(
   return { value, index: Number(headers['x-consul-index'] ?? 0) };
 }
 
-/** Consul does not tell a caller without a token that it has hidden something. Its own service is always there. */
+/**
+ * Consul does not flag ACL filtering for anonymous callers. Detects it by reading the ever-present `consul` service.
+ */
 export async function checkAnonymous(remote: Remote, signal: AbortSignal): Promise<void> {
   if (remote.config.tokenFile !== '') return;
   const path = '/v1/health/service/consul';

@@ -24,18 +24,18 @@ const serviceList = z.record(z.string(), maybeList(z.string()));
 const failingChecks = z.array(consulCheck);
 const servicesPath = '/v1/catalog/services';
 const failingPath = '/v1/health/state/critical';
-/** Between two rounds at least. */
+/** The minimum pause between rounds. */
 const restMs = 250;
 
-/** Two answers that change when any instance comes, goes or fails. */
+/** Two responses that change whenever an instance is added, removed or fails. */
 interface Overview {
   readonly services: ConsulAnswer<z.output<typeof serviceList>>;
   readonly failing: ConsulAnswer<z.output<typeof failingChecks>>;
 }
 
 /**
- * Consul. Two queries wait for any change, and a round then reads all wanted services. A waiting query for each service
- * would be quicker, but Consul allows a client only 200 connections.
+ * Reads from Consul. Two blocking queries detect any change, and a round then reads all selected services. One blocking
+ * query per service would be faster, but Consul allows only 200 connections per client.
  */
 export class ConsulSource implements Source {
   readonly #remote: Remote;
@@ -54,7 +54,7 @@ export class ConsulSource implements Source {
       const isRestored = overview.services.index < lastIndex;
       lastIndex = overview.services.index;
       known = await this.#round(Object.keys(overview.services.value), isRestored ? new Map() : known, signal);
-      // Last, since rights may change during the round.
+      // Check last, since permissions may change during the round.
       await checkAnonymous(this.#remote, signal);
       const tookMs = clock.monotonicMs() - beganMs;
       const services = new Map([...known].map(([name, { value }]) => [name, value]));
@@ -78,7 +78,7 @@ export class ConsulSource implements Source {
     signal: AbortSignal,
   ): Promise<Map<string, ConsulAnswer<readonly Found[]>>> {
     const { names } = this.#remote;
-    // Consul takes names that differ only in case for one. Its own service is nothing to call.
+    // Consul's service names are case-insensitive. Its own service is skipped.
     const all = new Set((names.exact ?? listed).map((name) => name.toLowerCase()));
     const wanted = [...all].filter((name) => name !== 'consul' && names.wants(name));
     const answers = await inLanes(wanted, async (name) => {
@@ -91,7 +91,7 @@ export class ConsulSource implements Source {
     return new Map(answers);
   }
 
-  /** The first of both queries that returns. */
+  /** Waits until either blocking query returns. */
   async #next(known: Overview, signal: AbortSignal): Promise<Overview> {
     const end = new AbortController();
     const stop = (): void => end.abort();
@@ -130,7 +130,7 @@ function isSame(next: Overview, before: Overview): boolean {
 }
 
 function foundIn(entries: readonly Entry[]): readonly Found[] {
-  // The node tells a copy even if its metadata was lost.
+  // The node name identifies a copy even if its metadata was lost.
   const originals = entries.filter(({ Node: node }) => !node.Node.startsWith(copyNodePrefix));
   const counts = new Map<string, number>();
   for (const { Service: service } of originals) counts.set(service.ID, (counts.get(service.ID) ?? 0) + 1);

@@ -11,10 +11,10 @@ type Service = Omit<z.output<typeof consulService>, 'Kind'>;
 
 const nodeServices = z.object({ Services: maybeList(consulService) }).nullable();
 
-/** As Consul has them. */
+/** Consul's limits. */
 const metaBounds = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
 const weightMax = 65_535;
-/** Consul reads all services of a node for each change on it. Keep this number: it says where each copy is. */
+/** Consul reads all services of a node on each change to it. Do not change this: it determines each copy's node. */
 const nodesMax = 128;
 
 /** Writes copies to separate nodes in Consul's catalog. On an agent's node, the agent would remove them. */
@@ -33,7 +33,7 @@ export class ConsulTarget implements Target {
       const services = await askConsul(remote, { path: `/v1/catalog/node-services/${node}`, signal }, nodeServices);
       const checks = await askConsul(remote, { path: `/v1/health/node/${node}`, signal }, z.array(consulCheck));
       const statuses = new Map(checks.value.map((check) => [check.ServiceID, check.Status]));
-      // One that has lost its check differs from every copy, and is written again.
+      // A copy that has lost its check compares as different, and is rewritten.
       return (services.value?.Services ?? []).map((service) => copyOf(service, statuses.get(service.ID) ?? ''));
     });
     await checkAnonymous(remote, signal);
@@ -82,7 +82,7 @@ export class ConsulTarget implements Target {
         await this.#change('register', registration, signal);
         return [];
       } catch (error) {
-        // Consul refuses some content with 500.
+        // Consul rejects some content with 500.
         const isOfCopy =
           error instanceof StatusError &&
           ([400, 413].includes(error.status) ||
@@ -144,7 +144,7 @@ function copyOf({ Address, ID, Meta, Port, Service, Tags, Weights }: Service, st
   return { service: Service, id: ID, isCallable: status !== 'critical', content, ...(cluster && { cluster }) };
 }
 
-/** As much as Consul takes, the first ones first. */
+/** Merges metadata up to Consul's limits. Earlier entries take precedence. */
 function metaOf(...groups: readonly Readonly<Record<string, string | undefined>>[]): Record<string, string> {
   const meta = new Map<string, string>();
   for (const [given, value = ''] of groups.flatMap((group) => Object.entries(group))) {

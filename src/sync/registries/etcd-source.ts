@@ -6,7 +6,7 @@ import { type Call, jsonIn, type Remote, remoteBounds, secretIn } from './remote
 
 const pageSize = 2_000;
 
-// Bytes are in base64, and 64-bit numbers are texts.
+// Bytes are in base64, and 64-bit numbers are strings.
 const revision = z.string().regex(/^\d+$/).transform(BigInt);
 const header = z.object({ revision });
 const pair = z.object({ key: z.string(), value: maybeText, mod_revision: revision });
@@ -27,7 +27,7 @@ const kratos = z.object({ id: z.string(), version: maybeText, metadata: pairs, e
 
 type Send = (path: string, body: object, signal: AbortSignal) => Call;
 
-/** etcd. The scope is the prefix of the keys, which go on with `SERVICE/ID`. Values are those of gRPC or of kratos. */
+/** Reads from etcd. Keys are the scope followed by `SERVICE/ID`; values use the gRPC naming or kratos format. */
 export class EtcdSource implements Source {
   readonly #remote: Remote;
   readonly #prefix: Buffer;
@@ -59,12 +59,12 @@ export class EtcdSource implements Source {
         }
         yield records.events();
       }
-      // Otherwise a compaction would pass the revision while these keys do not change.
+      // Advance the revision, or compaction would overtake it while these keys are unchanged.
       known = await this.#unchangedTo(known, records, signal);
     }
   }
 
-  /** Ends after a while: etcd says nothing as long as nothing changes, and neither does a line that is cut. */
+  /** Watches for a limited time, because an idle watch is indistinguishable from a dead connection. */
   async *#watch(known: bigint, signal: AbortSignal): AsyncGenerator<readonly z.output<typeof watched>[]> {
     const { clock, http } = this.#remote;
     const send = await this.#sender(signal);
@@ -89,7 +89,7 @@ export class EtcdSource implements Source {
     }
   }
 
-  /** The present revision if no key was written or removed since the known one; otherwise the known one. */
+  /** The current revision if no key was written or removed since the known one; otherwise the known one. */
   async #unchangedTo(known: bigint, records: FoundRecords, signal: AbortSignal): Promise<bigint> {
     const send = await this.#sender(signal);
     const body = { ...this.#keys, keys_only: true, limit: 1, min_mod_revision: `${known + 1n}` };
@@ -125,7 +125,7 @@ export class EtcdSource implements Source {
   /** Tokens of etcd expire after minutes, so each watch gets a new one. */
   async #sender(signal: AbortSignal): Promise<Send> {
     const { config, http } = this.#remote;
-    // A server without a leader would keep the watch open, and tell nothing.
+    // Without this, a leaderless server would keep the watch open but send nothing.
     const headers: Record<string, string> = { 'grpc-metadata-hasleader': 'true' };
     if (config.user !== '') {
       const body = { name: config.user, password: await secretIn(config.passwordFile) };

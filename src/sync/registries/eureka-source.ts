@@ -4,7 +4,7 @@ import { described, pairs, webEndpoints } from './fields.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
 
-/** Older servers write a list of one as that one. */
+/** Older servers encode a single-item list as the bare item. */
 const oneOrMore = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => [value ?? []].flat(), z.array(item));
 
 const port = z
@@ -32,7 +32,7 @@ const statuses: ReadonlyMap<string, Original['status']> = new Map([
   ['OUT_OF_SERVICE', 'draining'],
 ]);
 
-/** Eureka. Its URL is the one that its clients have, which usually ends in `/eureka`. */
+/** Reads from Eureka, at the URL that its clients use, which usually ends in `/eureka`. */
 export function eurekaSource(remote: Remote): Source {
   return polled(remote, async (signal) => {
     const { value } = await remote.http.json({ path: '/apps', signal }, applications);

@@ -1,4 +1,4 @@
-// What records of several registries have in common.
+// Field parsers shared by several registries.
 import * as z from 'zod';
 import { parseHostPort } from '../../daemon/config/config-fields.ts';
 import type { Endpoint } from '../../client/types.ts';
@@ -17,26 +17,26 @@ export const maybeText = z
   .nullish()
   .transform((text) => text ?? '');
 
-/** Free metadata. What is no text becomes JSON, and anything but an object counts as empty. */
+/** Free-form metadata. Non-string values become JSON, and anything but an object counts as empty. */
 export const pairs = z
   .unknown()
   .optional()
   .transform((value): Readonly<Record<string, string>> => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return {};
-    // Java's programs name the class of the map.
+    // Java programs include the map's class name.
     const entries = Object.entries(value).filter(([key]) => key !== '@class');
     return Object.fromEntries(
       entries.map(([key, each]) => [key, typeof each === 'string' ? each : JSON.stringify(each)]),
     );
   });
 
-/** What programs usually say in their metadata if the registry has no field for it. */
+/** Reads the fields that programs conventionally put in metadata if the registry lacks them. */
 export function described(metadata: Readonly<Record<string, string>>): Omit<Original, 'id' | 'endpoints' | 'status'> {
   const { region, version, weight = '', zone } = metadata;
   return { metadata, region, version, zone, weight: /^\d{1,7}$/.test(weight) ? Number(weight) : undefined };
 }
 
-/** A plain port and one for TLS, as Java's registries have them. The one for TLS is preferred. */
+/** Builds endpoints from the plain and TLS ports of Java registries, TLS first. */
 export function webEndpoints(address: string, port: number | undefined, securePort: number | undefined): Endpoint[] {
   return [
     ...(securePort === undefined ? [] : [{ name: 'https', protocol: 'https', address, port: securePort }]),
@@ -44,7 +44,7 @@ export function webEndpoints(address: string, port: number | undefined, securePo
   ];
 }
 
-/** Of `grpc://10.0.0.7:9000?x=y`. Undefined: the text has no scheme, host or port. */
+/** Parses a URL such as `grpc://10.0.0.7:9000?x=y`; undefined if it lacks a scheme, host or port. */
 export function endpointAt(url: string): Endpoint | undefined {
   const [, scheme = '', server = ''] = /^([a-z][a-z0-9+.-]*):\/\/([^/?#]*)/i.exec(url) ?? [];
   const parsed = parseHostPort(server.slice(server.lastIndexOf('@') + 1));

@@ -34,7 +34,7 @@ export class FoundRecords {
     return { kind: 'list', services: this.#whole([...this.#services.keys()]) };
   }
 
-  /** The services that have changed since the last news. */
+  /** The services that have changed since the last update. */
   events(): News {
     const services = this.#whole([...this.#changed]);
     this.#changed.clear();

@@ -1,4 +1,4 @@
-// What source and target share of Kubernetes. The scope is its namespace.
+// Code shared by the Kubernetes source and target. The scope is the Kubernetes namespace.
 import * as z from 'zod';
 import { maybeList, maybeText, pairs } from './fields.ts';
 import type { Remote } from './remote-http.ts';

@@ -19,7 +19,7 @@ const event = z.union([
   z.object({ type: z.literal('ERROR'), object: z.object({ code: z.number(), message: z.string() }) }),
 ]);
 
-/** Copies of any sync are no originals. */
+/** Excludes copies created by any sync. */
 const labelSelector = `${managerLabel}!=${manager}`;
 const gone = 410;
 const restMs = 100;
@@ -75,7 +75,7 @@ export class KubernetesSource implements Source {
 function foundIn({ addressType, endpoints, ports }: EndpointSlice, place: string): readonly Found[] {
   return endpoints.map(({ addresses: [address = ''], conditions, targetRef, zone }) => {
     const pod = targetRef?.name ?? '';
-    // A pod with two families of addresses is in a slice of each.
+    // A dual-stack pod appears in one slice per address family.
     const id = pod === '' ? `${address}:${ports[0]?.port ?? 0}` : addressType === 'IPv6' ? `${pod}.ipv6` : pod;
     const { ready, serving, terminating } = conditions ?? {};
     return {
@@ -88,7 +88,7 @@ function foundIn({ addressType, endpoints, ports }: EndpointSlice, place: string
   });
 }
 
-/** Many Services say it only in the name of the port. */
+/** Many Services indicate the protocol only in the port name. */
 function protocolOf({ appProtocol, name, protocol }: EndpointSlice['ports'][number]): string {
   const named = /^(https?|grpc)(?:-|$)/.exec(name)?.[1];
   return appProtocol.slice(appProtocol.lastIndexOf('/') + 1) || named || protocol || 'tcp';

@@ -40,7 +40,7 @@ const anything = z.unknown();
 export class KubernetesTarget implements Target {
   readonly #remote: Remote;
   #services = new Map<string, Service>();
-  /** The version of each own slice, by its name. */
+  /** The resource versions of this sync's slices, by name. */
   #versions = new Map<string, string>();
 
   constructor(remote: Remote) {
@@ -109,7 +109,7 @@ export class KubernetesTarget implements Target {
     });
   }
 
-  /** Until then Services stay without copies: a new one would get another address. */
+  /** Deletes the sync's Services. Empty ones are kept until now, because a recreated one gets a new address. */
   async clear(signal: AbortSignal): Promise<void> {
     const own = [...this.#services.values()].filter(
       (each) => each.metadata.labels[syncKey] === this.#remote.config.name && whyOnlyRead(each) === undefined,
@@ -117,7 +117,7 @@ export class KubernetesTarget implements Target {
     await inLanes(own, ({ metadata }) => this.#delete(`${servicesPath(this.#remote)}/${metadata.name}`, signal));
   }
 
-  /** Looks at the Service as it is now, or creates it. Resolves with the reason why it must get no copies. */
+  /** Reads or creates the Service. Resolves to the reason why it must not get copies, if any. */
   async #prepare({ content, service: name }: Copy, signal: AbortSignal): Promise<string | undefined> {
     const { config, http } = this.#remote;
     const path = servicesPath(this.#remote);
@@ -167,7 +167,7 @@ function whyOnlyRead({ spec }: Service): string | undefined {
   return 'the Service has a selector, so it is only read; remove the selector, or `rename` the service';
 }
 
-/** The same text for a slice that is to be written, and for that slice as the server returns it. */
+/** Normalises a slice, so that the written and the returned form compare as equal. */
 function copyOf({ addressType, endpoints, metadata, ports }: Slice): Copy {
   const { annotations, labels, name } = metadata;
   const [service = '', cluster = ''] = [labels[serviceLabel], labels[clusterKey]];

@@ -21,7 +21,7 @@ const host = z.object({
 });
 const hosts = z.object({ hosts: z.array(host) });
 
-/** Nacos, by version 1 of its interface. The scope is `NAMESPACE/GROUP`; either may be empty. */
+/** Reads from Nacos through its v1 API. The scope is `NAMESPACE/GROUP`; either may be empty. */
 export function nacosSource(remote: Remote): Source {
   const { clock, config, http, names } = remote;
   const [namespaceId = '', group = ''] = config.scope.split('/');

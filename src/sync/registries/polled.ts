@@ -5,7 +5,7 @@ import type { Remote } from './remote-http.ts';
 
 type Services = ReadonlyMap<string, readonly Found[]>;
 
-/** A source that tells nobody of changes, and is asked again and again. */
+/** Polls a source that has no change notifications. */
 export function polled({ clock, config }: Remote, list: (signal: AbortSignal) => Promise<Services>): Source {
   return {
     async *follow(signal): AsyncGenerator<News> {
@@ -16,7 +16,7 @@ export function polled({ clock, config }: Remote, list: (signal: AbortSignal) =>
         for (const [name, found] of before) if (isDeepStrictEqual(services.get(name), found)) services.set(name, found);
         before = services;
         yield { kind: 'list', services };
-        // A large registry gets at least as much rest as work.
+        // Pause at least as long as the poll took, to limit the load on a large registry.
         await pause(clock, Math.max(config.pollEvery - tookMs, tookMs), signal);
       }
     },

@@ -14,12 +14,12 @@ export interface Remote {
   readonly clock: Clock;
   /** The id of the cluster of Rollcall. */
   readonly cluster: string;
-  /** Of the services that come from it. */
+  /** Selects and renames the imported services. */
   readonly names: ServiceNames;
 }
 
 export interface Call {
-  /** Behind the URL of the registry, encoded. */
+  /** URL-encoded, relative to the registry's URL. */
   readonly path: string;
   readonly signal: AbortSignal;
   /** Default: GET. */
@@ -29,7 +29,7 @@ export interface Call {
   /** JSON, or a form. */
   readonly body?: object | URLSearchParams;
   readonly headers?: Readonly<Record<string, string>>;
-  /** How long the registry may be silent on purpose. */
+  /** The expected wait of a long poll. */
   readonly waitMs?: number;
 }
 
@@ -40,7 +40,7 @@ const advices: ReadonlyMap<number, string> = new Map([
   [404, "; check `url`: Eureka's usually ends in /eureka, and that of Nacos in /nacos"],
 ]);
 
-/** The registry has answered with an error. */
+/** The registry returned an error status. */
 export class StatusError extends SyncError {
   readonly status: number;
   /** The beginning of the body. */
@@ -63,17 +63,17 @@ export function unlessStatus(...statuses: readonly number[]): (error: unknown) =
 }
 
 export const remoteBounds = {
-  /** Of one answer, and of one line of a stream. */
+  /** The size limit per response, or per line of a stream. */
   answerBytesMax: 256 * 1024 * 1024,
   connectMs: 3_000,
   silentMsMax: 15_000,
-  /** How long a registry is asked to wait for a change. A connection that is cut shows after this and the above. */
+  /** The long-poll duration. A dead connection is detected after this plus `silentMsMax`. */
   watchMs: 20_000,
 } as const;
 
 const detailUnitsMax = 200;
 
-/** A secret. It is read for each call, since programs such as Kubernetes replace it. */
+/** Reads a secret. Called for each request, since programs such as Kubernetes rotate it. */
 export async function secretIn(file: string): Promise<string> {
   return (await fileOf(file)).trim();
 }
@@ -96,7 +96,7 @@ export class RemoteHttp {
     this.#servers = serversIn(config.url).map((url) => url.replace(/\/+$/, ''));
   }
 
-  /** @param shape An answer of another shape is a failure: the page of a proxy must not count as an empty list. */
+  /** @param shape Validates the response, so that a proxy's error page cannot count as an empty list. */
   async json<Shape extends z.ZodType>(
     call: Call,
     shape: Shape,
@@ -111,7 +111,7 @@ export class RemoteHttp {
     return { value: shaped(what, Buffer.concat(parts), shape), headers };
   }
 
-  /** An answer with one JSON value a line: the values of each piece that arrives. */
+  /** Reads a JSON Lines response, yielding the values of each chunk. */
   async *lines<Shape extends z.ZodType>(call: Call, shape: Shape): AsyncGenerator<readonly z.output<Shape>[]> {
     const { chunks, what } = await this.#open(call);
     let parts: Buffer[] = [];
@@ -178,7 +178,7 @@ export class RemoteHttp {
     throw answer.statusCode >= 500 ? failed(error) : error;
   }
 
-  /** Certificates are read again too: they may have been renewed. */
+  /** Switches to the next server, and reloads certificates in case they were renewed. */
   #moveOn(): void {
     this.#at = (this.#at + 1) % this.#servers.length;
     void this.#agent?.then((agent) => agent.close()).catch(() => undefined);
@@ -195,7 +195,7 @@ export class RemoteHttp {
     return new Agent({ connect });
   }
 
-  /** etcd and Nacos give a token for the password, which their modules fetch. */
+  /** Builds the authentication headers. The etcd and Nacos modules exchange the password for a token themselves. */
   async #login(): Promise<Readonly<Record<string, string>>> {
     const { kind, passwordFile, tokenFile, user } = this.#config;
     const headers: Record<string, string> = {};
@@ -221,7 +221,7 @@ function shaped<Shape extends z.ZodType>(what: string, bytes: Buffer, shape: Sha
   throw new SyncError(`the answer to ${what} ${wrong}; check \`url\` and \`kind\``);
 }
 
-/** Undefined: the text is no JSON. */
+/** Returns undefined for invalid JSON. */
 export function jsonIn(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -1,4 +1,4 @@
-// An original of another registry as an instance of Rollcall. What does not fit is dropped, so that it can be called.
+// Converts a foreign instance to a Rollcall instance. Data beyond the limits is dropped, so that it stays callable.
 import { createHash } from 'node:crypto';
 import { apiBounds } from '../../base/limits/bounds.ts';
 import { checkAddress, checkService } from '../../base/limits/field-checks.ts';
@@ -11,7 +11,7 @@ import type { Copy, Original, Unusable } from '../connector.ts';
 const originUnitsMax = 512;
 
 export interface Naming {
-  /** Of the sync. */
+  /** The sync's name. */
   readonly name: string;
   readonly service: string;
   /** The name of the service in the source. */
@@ -49,7 +49,7 @@ export function copyInRollcall(original: Original, { from, name, service }: Nami
 
 type Fields = Pick<Instance, Exclude<keyof InstanceInput, 'namespace' | 'check' | 'moreChecks' | 'consul'>>;
 
-/** The same text for an instance that is to be written, and for that instance as the members return it. */
+/** Normalises an instance, so that the written and the returned form compare as equal. */
 export function copyOfInstance(instance: Fields): Copy {
   const { id, region, service, status, tags, version, weight, zone } = instance;
   const endpoints = instance.endpoints.map(({ address, name, port, protocol }) => ({ name, protocol, address, port }));
@@ -83,7 +83,7 @@ function endpointsOf(given: readonly Endpoint[]): readonly Endpoint[] {
     });
 }
 
-/** Half of a pair of surrogates would come back as another character, and the copy would never be equal. */
+/** Replaces lone surrogates, which would not round-trip, so that the copy would never compare as equal. */
 function wellFormed(text: string): string {
   return Buffer.from(text).toString();
 }
@@ -92,7 +92,7 @@ function fitting(text: string | undefined, bytesMax: number): string {
   return text === undefined || Buffer.byteLength(text) > bytesMax ? '' : wellFormed(text);
 }
 
-/** The first ones first. */
+/** Merges metadata up to Rollcall's limits. Earlier entries take precedence. */
 function metadataOf(...groups: readonly Readonly<Record<string, string>>[]): Readonly<Record<string, string>> {
   const metadata = new Map<string, string>();
   let room: number = apiBounds.metadataBytesMax;

@@ -31,7 +31,7 @@ export class RollcallSource implements Source {
         kind = 'list';
       }
       apply(batch, services, changed);
-      // What has arrived meanwhile is written together.
+      // Combine all queued batches into one update.
       if (watch.hasQueued) continue;
       yield {
         kind,
@@ -46,7 +46,7 @@ export class RollcallSource implements Source {
 function apply({ events }: WatchBatch, services: Map<string, Map<string, Instance>>, changed: Set<string>): void {
   for (const event of events) {
     const { id, service } = event.kind === 'put' ? event.instance : event.key;
-    // Its instances stand for nodes of Consul's interface.
+    // This service's instances represent nodes in the Consul API.
     if (service === nodeService) continue;
     const instances = services.get(service) ?? new Map<string, Instance>();
     if (event.kind === 'put') instances.set(id, event.instance);
@@ -57,7 +57,7 @@ function apply({ events }: WatchBatch, services: Map<string, Map<string, Instanc
   }
 }
 
-/** Callers on the other side get the same answer as those of Rollcall, also if it is degraded. */
+/** Marks as `up` the instances that Rollcall's own callers would use, including in degraded mode. */
 function foundIn(instances: readonly Instance[]): readonly Found[] {
   const set = callableSet(
     instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),

@@ -11,11 +11,11 @@ import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 /** If the sync dies, there is a day to repair it, and nothing stays for ever. */
 const leaseMs = apiBounds.ttlMsMax;
 const readMsMax = 120_000;
-/** In units of UTF-16. A unit takes up to three bytes, and a request may have 1 MiB. */
+/** In UTF-16 code units. Each takes up to three bytes, and the request limit is 1 MiB. */
 const batchUnitsMax = 256 * 1024;
 
 const takenText = 'another instance has its id, and is left as it is';
-/** Refusals of one instance. */
+/** Rejections that concern a single instance. */
 const reasons: ReadonlyMap<ClientReason, string> = new Map([
   ['ALREADY_REGISTERED', takenText],
   ['SUPERSEDED', takenText],
@@ -36,7 +36,7 @@ export class RollcallTarget implements Target {
   readonly #isPersistent: boolean;
   /** By service and id. */
   #registered = new Map<string, Registered>();
-  /** Of all copies; 0: there is none yet. */
+  /** The lease shared by all copies; 0: none yet. */
   #leaseId = 0;
 
   /** @param isPersistent The copies get no lease. */
@@ -124,7 +124,7 @@ export class RollcallTarget implements Target {
   async #renewed(leaseIds: readonly number[], signal: AbortSignal): Promise<number> {
     for (const leaseId of new Set(leaseIds)) {
       try {
-        // Any program may write the mark into its metadata, and the copies must not end with its session.
+        // Check the TTL: any program can set the sync's metadata key, and copies must not end with its session.
         if (leaseId !== 0 && (await this.#client.renewLease({ leaseId, signal })).ttlMs === leaseMs) return leaseId;
       } catch (error) {
         if (!(error instanceof ClientError) || !['UNKNOWN_LEASE', 'PERMISSION_DENIED'].includes(error.reason))
@@ -134,7 +134,7 @@ export class RollcallTarget implements Target {
     return 0;
   }
 
-  /** A batch is refused as a whole: its halves find the instances that are to blame. */
+  /** Registers a batch. A batch is rejected as a whole, so bisect it to find the offending instances. */
   async #register(batch: readonly Copy[], refusals: RefusedCopy[], signal: AbortSignal): Promise<void> {
     const lifetime: Lifetime = this.#isPersistent ? { persistent: true } : { leaseId: this.#leaseId };
     const instances = batch.map((copy) => {
@@ -159,7 +159,7 @@ export class RollcallTarget implements Target {
   }
 }
 
-/** Throws an error that is not about this copy. */
+/** Rethrows errors that are not specific to this copy. */
 function refusalOf(copy: Copy, error: unknown): RefusedCopy {
   if (!(error instanceof ClientError) || !reasons.has(error.reason)) throw error;
   return { copy, reason: reasons.get(error.reason) || `Rollcall refuses it: ${error.message}` };

@@ -8,11 +8,11 @@ import { jsonIn } from './remote-http.ts';
 export interface Layout {
   /** The base if the configuration has no scope. */
   readonly base: string;
-  /** Nodes below the base that are no services. */
+  /** Nodes below the base that are not services. */
   readonly others: readonly string[];
-  /** The instances are the children of this node, from that of their service on. */
+  /** The path of the instances' parent node, relative to the service node. */
   readonly below: string;
-  /** False: the name of a node says everything. */
+  /** False if the node name holds all the data. */
   readonly readsData: boolean;
   foundOf(node: string, data: string): Found;
 }

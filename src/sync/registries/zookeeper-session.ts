@@ -18,14 +18,14 @@ export interface SessionOptions {
 type Done<Result> = (error: Error | Exception | null, result: Result) => void;
 
 /**
- * One connection to ZooKeeper. It ends at the first failure: the caller then reads everything again, and need not trust
- * watches to outlast a break.
+ * One ZooKeeper connection. It ends at the first failure; the caller then rereads everything instead of relying on
+ * watches to survive a reconnect.
  */
 export class ZooKeeperSession {
   readonly #options: SessionOptions;
   readonly #client: Client;
   readonly #ended = new AbortController();
-  /** One function for all nodes: the library then keeps it once for each. */
+  /** A shared callback, so that the library registers it only once per node. */
   readonly #watcher = ({ path }: { readonly path: string }): void => this.#options.onChanged(path);
 
   constructor(options: SessionOptions) {
@@ -60,7 +60,7 @@ export class ZooKeeperSession {
     );
   }
 
-  /** The library does not notice a line that is cut. */
+  /** The library does not detect a dead connection. */
   async ping(): Promise<void> {
     await this.#ask<unknown>((done) => this.#client.exists('/', done));
   }

@@ -7,7 +7,7 @@ import { type Remote, secretIn } from './remote-http.ts';
 import type { Layout } from './zookeeper-layouts.ts';
 import { ZooKeeperSession } from './zookeeper-session.ts';
 
-/** Changes of so long are read together. */
+/** Changes within this window are read together. */
 const gatherMs = 100;
 const pingEveryMs = 5_000;
 
@@ -74,7 +74,7 @@ class ServiceTree {
     this.#remote = remote;
   }
 
-  /** Reads these nodes again, and what is new below them. */
+  /** Rereads these nodes and their new descendants. */
   async read(paths: readonly string[]): Promise<void> {
     const stale = new Set(paths);
     const below = paths.filter((path) => path !== this.base).map((path) => path.slice(this.base.length + 1));

@@ -25,16 +25,16 @@ it('files are relative to the configuration, and a pod brings its own', () => {
 
 it.each([
   ['kind: consol', /registries\.a\.kind.* one of consul/],
-  ['kind: consul', /registries\.a\.url.* is no URL/],
+  ['kind: consul', /registries\.a\.url.* is not an http or https URL/],
   ['kind: consul, url: "http://c", imports: []', /imports.* import/],
   ['kind: consul, url: "http://c", import: web', /import.* write a list/],
-  ['kind: consul, url: "http://c", import: ["*-api"]', /its beginning and "\*"/],
+  ['kind: consul, url: "http://c", import: ["*-api"]', /a prefix followed by "\*"/],
   ['kind: consul, url: "http://c", rename: {a: x, b: x}', /two services the same name/],
   ['kind: consul, url: "http://c", certificate: c.crt', /and `key` belong together/],
   ['kind: eureka, url: "http://me:secret@e/eureka"', /^(?!.*secret).*write `user` and `passwordFile`/s],
   ['kind: eureka, url: "http://e/eureka", export: [web]', /export.* is not possible for eureka/],
   ['kind: zookeeper, url: "zk://z:2181"', /write host:port of each/],
-  ['kind: zookeeper, url: "z:2181", scope: services/', /scope.* is no path/],
+  ['kind: zookeeper, url: "z:2181", scope: services/', /scope.* is not a path/],
   ['kind: etcd, url: "http://e", tokenFile: t', /tokenFile.* has no effect for etcd/],
 ])('%s is refused with its key and the next step', (registry, message) => {
   expect(() => configOf(registry)).toThrow(message);
@@ -42,7 +42,7 @@ it.each([
 
 it('the name of a registry has at most 40 characters', () => {
   expect(configOf('kind: kubernetes', 'a'.repeat(40)).registries).toHaveLength(1);
-  expect(() => configOf('kind: kubernetes', 'a'.repeat(41))).toThrow('is no name for a registry');
+  expect(() => configOf('kind: kubernetes', 'a'.repeat(41))).toThrow('is not a registry name');
 });
 
 it('a file has 1 to 100 registries', () => {
