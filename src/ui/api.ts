@@ -1,9 +1,9 @@
 // Calls and streams of the member that serves the page.
 
-/** The member has refused a call. */
+/** The member rejected a request. */
 export class Refused extends Error {
   readonly status: number;
-  /** The wrong field of the request; '': none. */
+  /** The invalid field of the request; '': none. */
   readonly field: string;
   /** As in docs/reference/errors.md. */
   readonly reason: string;
@@ -23,14 +23,14 @@ interface Problem {
   readonly reason?: string;
 }
 
-/** The member has not answered. */
+/** The member did not respond. */
 export class Silent extends Error {}
 
 const root = '/api/v1/';
 const answerMsMax = 10_000;
 const againMs = 1_000;
 
-/** Only here: closing the page forgets it. */
+/** Kept in memory only, so closing the page discards it. */
 let token = '';
 
 export function signIn(text: string): void {
@@ -62,16 +62,16 @@ async function answered(path: string, init: RequestInit): Promise<Response> {
 }
 
 export interface Follower<Event> {
-  /** Gets a first event from elsewhere, and a path that continues behind it. Default: the stream has everything. */
+  /** Fetches the initial event separately, with a path that resumes after it. Default: the stream sends it. */
   readonly begin?: ((stopped: AbortSignal) => Promise<{ readonly first: Event; readonly path: string }>) | undefined;
-  /** The first event after each start has everything. */
+  /** Called on each start; the next event is a full snapshot. */
   readonly onStart: () => void;
   readonly onEvent: (event: Event) => void;
-  /** Undefined: events arrive. */
+  /** Called with undefined while events are arriving. */
   readonly onTrouble: (trouble: Error | undefined) => void;
 }
 
-/** Follows a stream, again after each interruption, while the page is visible. Returns how to stop. */
+/** Follows a stream while the page is visible, reconnecting as needed. Returns a function that stops it. */
 export function follow<Event>(path: string, follower: Follower<Event>): () => void {
   const stop = new AbortController();
   void (async () => {
@@ -84,7 +84,7 @@ export function follow<Event>(path: string, follower: Follower<Event>): () => vo
   return () => stop.abort();
 }
 
-/** False: trying again is of no use. */
+/** Returns false after an error that a retry cannot fix. */
 async function followOnce<Event>(path: string, follower: Follower<Event>, stopped: AbortSignal): Promise<boolean> {
   const hidden = new AbortController();
   const onChange = (): void => {

@@ -2,7 +2,7 @@ import { readSchema, schemaFaults } from '../client/config/schema-check.ts';
 import { call, Refused, Silent } from './api.ts';
 import { bytesOf, type ConfigJson } from './model.ts';
 
-/** Checks a value by the schemas of its key, which members do not do. Rejects as a call does. */
+/** Validates a value against its key's schemas, which members do not do. Rejects like `call`. */
 export async function checkValue(namespace: string, key: string, value: string): Promise<void> {
   const schemaAt = (schema: string): Promise<Uint8Array | undefined> =>
     readSchema(async () => {

@@ -22,7 +22,7 @@ interface Names {
 
 interface SwitchProps {
   readonly known: RemotesJson | undefined;
-  /** '': this one. */
+  /** '' for the local cluster. */
   readonly cluster: string;
   /** The service that is shown; it stays when the cluster changes. */
   readonly names: Names | undefined;
@@ -95,7 +95,7 @@ export function Cluster({ cluster, live }: { readonly cluster: string; readonly 
       <Title>{`Cluster ${cluster}`}</Title>
       {live.trouble !== undefined && <Trouble error={live.trouble} />}
       {live.value !== undefined && remote === undefined && (
-        <p class="note">This cluster knows no other of this name.</p>
+        <p class="note">There is no remote cluster with this name.</p>
       )}
       {remote !== undefined && (
         <div class="columns">
@@ -115,8 +115,8 @@ export function Cluster({ cluster, live }: { readonly cluster: string; readonly 
               </label>
               <button type="submit">Show its instances</button>
             </form>
-            <h2>Followed from here</h2>
-            {remote.services.length === 0 && <p class="quiet">Nobody has asked this member for a service there.</p>}
+            <h2>Watched services</h2>
+            {remote.services.length === 0 && <p class="quiet">This member is not watching any service there.</p>}
             {remote.services.map((name) => (
               <p key={name}>
                 <a href={linkOf(name)}>{name.replace(/^default\//, '')}</a>
@@ -130,7 +130,7 @@ export function Cluster({ cluster, live }: { readonly cluster: string; readonly 
   );
 }
 
-/** The instances of a service in another cluster. They are changed there. */
+/** A read-only view of a service's instances in a remote cluster. */
 export function RemoteService({ cluster, namespace, service }: Names & { readonly cluster: string }) {
   const { trouble, value: instances } = useInstances(namespace, service, cluster);
   const callable = (instances ?? []).filter(({ isCallable }) => isCallable).length;

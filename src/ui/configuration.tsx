@@ -60,7 +60,7 @@ function Keys({ namespace }: Omit<ConfigurationProps, 'name'>) {
           </Fold>
           {value === undefined && trouble === undefined && <p class="quiet">Loading…</p>}
           {value?.length === 0 && (
-            <p class="note">{prefix === '' ? 'There is no key yet.' : 'No key begins like this.'}</p>
+            <p class="note">{prefix === '' ? 'There is no key yet.' : 'No key has this prefix.'}</p>
           )}
           {value !== undefined && showMore !== undefined && (
             <p class="more">
@@ -90,7 +90,7 @@ function Keys({ namespace }: Omit<ConfigurationProps, 'name'>) {
   );
 }
 
-/** What a row has room for. */
+/** The number of characters that fit in a row. */
 const shownMax = 200;
 
 function KeyRow({ entry, namespace }: { readonly entry: ConfigJson; readonly namespace: string }) {
@@ -100,7 +100,7 @@ function KeyRow({ entry, namespace }: { readonly entry: ConfigJson; readonly nam
     <a href={linkToKey(namespace, key)} class="unmarked">
       <span class="name">{key}</span>
       {text === undefined ? (
-        <span class="why quiet">{secret ? 'secret' : 'no text'}</span>
+        <span class="why quiet">{secret ? 'secret' : 'binary'}</span>
       ) : (
         <code class="why">{text.slice(0, shownMax)}</code>
       )}

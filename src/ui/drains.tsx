@@ -16,7 +16,7 @@ interface DrainsProps {
   readonly onDone: () => void;
 }
 
-/** What operators have taken out, and how to undo it. */
+/** Lists the active drains, each with an undo form. */
 export function Drains({ drains, names, onDone }: DrainsProps) {
   const nowMs = Date.now();
   return (
@@ -46,7 +46,7 @@ interface DrainFormProps {
   readonly onDone: () => void;
 }
 
-/** Takes out a whole service, a version or a zone. */
+/** Drains a whole service, a version or a zone. */
 export function DrainForm({ instances, names, onDone }: DrainFormProps) {
   const [chosen, setChosen] = useState(0);
   const distinct = (values: readonly string[]): string[] => [...new Set(values)].filter(Boolean).sort().slice(0, 50);
@@ -59,7 +59,7 @@ export function DrainForm({ instances, names, onDone }: DrainFormProps) {
   return (
     <details>
       <summary>Take instances out…</summary>
-      <p class="quiet">They stay registered, and nobody calls them, until you undo it.</p>
+      <p class="quiet">They stay registered but get no traffic until you undo the drain.</p>
       <label>
         Which
         <select value={chosen} onChange={(event) => setChosen(Number(event.currentTarget.value))}>

@@ -9,7 +9,7 @@ interface HistoryProps {
 
 const shownMax = 30;
 
-/** What has happened lately, and who did it. */
+/** Lists recent changes and their authors. */
 export function History({ names, revision }: HistoryProps) {
   const request = { ...names, pageSize: shownMax };
   const { trouble, value } = useCall<{ changes: readonly ChangeJson[] }>('registry/list-changes', request, revision);
@@ -18,8 +18,8 @@ export function History({ names, revision }: HistoryProps) {
   return (
     <section aria-label="History">
       <h2>History</h2>
-      {trouble !== undefined && value === undefined && <p class="quiet">It cannot be read now.</p>}
-      {value !== undefined && changes.length === 0 && <p class="quiet">The members remember no change.</p>}
+      {trouble !== undefined && value === undefined && <p class="quiet">The history is unavailable.</p>}
+      {value !== undefined && changes.length === 0 && <p class="quiet">No changes are recorded.</p>}
       <ol class="history">
         {changes.map((change) => (
           <li key={`${change.revision} ${change.key.id}`}>

@@ -2,16 +2,16 @@ import { useCallback, useEffect, useState } from 'preact/hooks';
 import { call, follow, type Follower } from './api.ts';
 import { type Instance, type InstanceJson, instanceOf, type ServiceCount, troubleOf } from './model.ts';
 
-/** After the first, changes of so long are drawn together. */
+/** After the first render, changes within this window are rendered together. */
 const drawMs = 100;
 
 export interface Live<Value> {
-  /** Undefined until the first answer. */
+  /** Undefined until the first response. */
   readonly value: Value | undefined;
   readonly trouble: Error | undefined;
 }
 
-/** Calls again whenever `key` changes; keeps the last answer meanwhile. */
+/** Calls again whenever `key` changes; keeps the last response meanwhile. */
 export function useCall<Answer>(
   method: string,
   message: object,
@@ -43,11 +43,11 @@ export function useTicks(everyMs: number): number {
   return ticks;
 }
 
-/** What events of all tables say about themselves. */
+/** Fields common to the events of all tables. */
 export interface Batch {
   /** Such as `CONFIG_BATCH_KIND_RESET`. */
   readonly kind?: string;
-  /** The batch goes on in the next event. */
+  /** The batch continues in the next event. */
   readonly more?: boolean;
 }
 
@@ -82,7 +82,7 @@ export function useTable<Row, Event extends Batch>(
       },
       onEvent: (event) => {
         const { kind = '', more = false } = event;
-        // Each part of a reset says that it is one.
+        // Every part of a reset has the RESET kind, so clear only on the first.
         if (isWhole && kind.endsWith('_RESET')) rows.clear();
         isWhole = !more;
         apply(rows, event);
@@ -103,7 +103,7 @@ interface ServicesEvent extends Batch {
   readonly removed: readonly string[];
 }
 
-/** Those with a problem first. */
+/** Watches all services, unhealthy ones first. */
 export function useServices(): Live<readonly ServiceCount[]> {
   return useTable<ServiceCount, ServicesEvent>('traffic/watch-services', addServices, (a, b) => {
     return troubleOf(b) - troubleOf(a) || compare(nameOf(a), nameOf(b));
@@ -123,7 +123,7 @@ interface WatchEvent extends Batch {
   }[];
 }
 
-/** Those that cannot be called first. */
+/** Watches a service's instances, uncallable ones first. */
 export function useInstances(namespace: string, service: string, cluster = ''): Live<readonly Instance[]> {
   const query = new URLSearchParams({ namespace, service, ...(cluster !== '' && { cluster }) });
   return useTable<Instance, WatchEvent>(`registry/watch?${query}`, addInstances, (a, b) => {

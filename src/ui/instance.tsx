@@ -52,7 +52,7 @@ export function InstanceView({ instances, names }: InstanceViewProps) {
               <Evidence json={live.json} report={report} />
               <section class="note" aria-label={drain === undefined ? 'Drain' : 'Undo'}>
                 <h2>{drain === undefined ? 'Take it out' : 'Bring it back'}</h2>
-                {drain === undefined && <p>It stays registered, and nobody calls it, until you undo it.</p>}
+                {drain === undefined && <p>It stays registered but gets no traffic until you undo the drain.</p>}
                 {isWide && <p>This ends the drain of {coveredText(service, selector)}.</p>}
                 <Change
                   key={drain === undefined}
@@ -98,7 +98,7 @@ function Verdict({ instance }: { readonly instance: Instance }) {
   );
 }
 
-/** What the members know of its lease and checks. */
+/** Shows an instance's lease and check results. */
 function Evidence({ json, report }: { readonly json: InstanceJson; readonly report: ReportJson | undefined }) {
   const { lease, checks = [] } = report ?? {};
   const isPersistent = Number(json.meta?.leaseId ?? 0) === 0;
@@ -122,7 +122,7 @@ function Evidence({ json, report }: { readonly json: InstanceJson; readonly repo
   );
 }
 
-/** As it was registered. */
+/** Shows an instance's registered fields. */
 function Facts({ json: { spec = {} } }: { readonly json: InstanceJson }) {
   const { endpoints = [], locality, metadata = {}, tags = [], version = '', weight } = spec;
   const facts: readonly (readonly [string, string])[] = [

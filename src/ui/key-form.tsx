@@ -6,11 +6,11 @@ import { Command, Field, Trouble } from './parts.tsx';
 
 interface KeyFormProps {
   readonly namespace: string;
-  /** Of the key, or how the name of a new one begins. */
+  /** The key's name, or the prefix for a new key. */
   readonly name: string;
   /** Undefined: there is no such key. */
   readonly present: ConfigJson | undefined;
-  /** Begin without the present value. */
+  /** Do not prefill the current value. */
   readonly isHidden?: boolean;
   readonly onDone: (key: string) => void;
 }
@@ -99,7 +99,7 @@ interface Draft {
   readonly seen: ConfigJson | undefined;
 }
 
-/** The command reads what is secret, long or looks like an option from its standard input. */
+/** Builds the CLI arguments. A value that is secret, long or looks like an option is read from standard input. */
 function wordsOf({ key, reason, secret, seen, value }: Draft): readonly string[] {
   const isPlain = !secret && /^(?!-).{0,80}$/.test(value);
   const secrecy = secret === (seen?.secret ?? false) ? [] : ['--no-secret'];

@@ -10,11 +10,11 @@ interface KeysEvent extends Batch {
 
 interface Listed {
   readonly pages: number;
-  /** The last key, if there are others behind it. */
+  /** The last loaded key, if more follow. */
   readonly end: string | undefined;
 }
 
-/** The first event, from calls. */
+/** The initial event, built from list requests. */
 interface ListedKeys extends KeysEvent {
   readonly listed: Listed;
 }
@@ -29,7 +29,7 @@ interface KeysAnswer extends Answer {
 }
 
 export interface Keys extends Live<readonly ConfigJson[]> {
-  /** Gets twice as many pages. Undefined: all keys are there. */
+  /** Doubles the number of loaded pages. Undefined if all keys are loaded. */
   readonly showMore: (() => void) | undefined;
   readonly isLoading: boolean;
 }
@@ -42,7 +42,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
   const path = watchPath(namespace, prefix);
   const [wanted, setWanted] = useState({ path, pages: 1 });
   const pages = wanted.path === path ? wanted.pages : 1;
-  /** What the rows are of. Each list is drawn, and this with it. */
+  /** The range that the rows cover. A ref is enough, because each new list triggers a render. */
   const listed = useRef<Listed>({ pages: 0, end: undefined });
   const begin = async (stopped: AbortSignal): Promise<{ first: ListedKeys; path: string }> => {
     const list = (afterKey: string): Promise<KeysAnswer> =>
@@ -55,7 +55,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
       for (const entry of next.entries) entries.push(entry);
       ({ more } = next);
     }
-    // Later pages may be newer than the first: what has changed since then comes again.
+    // Later pages may be newer than the first, so the watch replays all changes since the first.
     const end = more ? entries.at(-1)?.key : undefined;
     return { first: { entries, listed: { pages, end } }, path: pathBehind(path, first) };
   };
@@ -70,7 +70,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
   return { ...live, showMore: current.end === undefined ? undefined : showMore, isLoading: current.pages !== pages };
 }
 
-/** A key, and the one with the value that a release gives to some instances. */
+/** Watches a key and the `.next` key of its gradual release. */
 export function useKey(namespace: string, name: string): Live<readonly ConfigJson[]> {
   const path = watchPath(namespace, name);
   const names = [name, nextKeyOf(name)];
@@ -91,7 +91,7 @@ function watchPath(namespace: string, prefix: string): string {
   return `config/watch?${new URLSearchParams({ namespace, prefix })}`;
 }
 
-/** Leads to what has changed since an answer. */
+/** Returns the watch path that resumes after a response's revision. */
 function pathBehind(path: string, { header: { clusterId, revision } }: Answer): string {
   return `${path}&resumeRevision=${revision}&clusterId=${clusterId}`;
 }

@@ -15,17 +15,17 @@ interface KeyProps {
   readonly name: string;
 }
 
-/** The page stands still for so long at most. */
+/** The longest time that a diff may block the page. */
 const searchMsMax = 300;
 
-/** One key: its value, its versions, what each has changed, and how to go back. */
+/** Shows a key's value and versions, with diffs and rollback. */
 export function Key({ name, namespace }: KeyProps) {
   const request = { namespace, key: name };
   const live = useKey(namespace, name);
   const entry = live.value?.find(({ key }) => key === name);
   const next = live.value?.find(({ key }) => key === nextKeyOf(name));
   const { again, value, ...called } = useCall<{ entries: readonly ConfigJson[] }>('config/history', request, entry);
-  // The stream has all keys that begin like this one. A user with a right to this key alone may not open it.
+  // The watch covers a prefix, so it is denied to a user who may read only this key.
   const mayNotFollow = live.trouble instanceof Refused && live.trouble.status === 403;
   const trouble = called.trouble ?? (mayNotFollow ? undefined : live.trouble);
   const [isRevealed, setRevealed] = useState(false);
@@ -40,7 +40,7 @@ export function Key({ name, namespace }: KeyProps) {
       <Title>{name}</Title>
       {trouble !== undefined && <Trouble error={trouble} />}
       {value !== undefined && present === undefined && (
-        <p class="note">There is no such key, and the members remember none. Look at the list of all keys.</p>
+        <p class="note">This key does not exist and has no history. See the list of all keys.</p>
       )}
       {present !== undefined && (
         <div class="columns">
@@ -51,7 +51,7 @@ export function Key({ name, namespace }: KeyProps) {
               </button>
             ) : (
               <pre tabIndex={0}>
-                {present.deleted ? 'It was deleted.' : (valueOf(present) ?? 'The value is no text.')}
+                {present.deleted ? 'It was deleted.' : (valueOf(present) ?? 'The value is binary.')}
               </pre>
             )}
             {next !== undefined && (
@@ -117,7 +117,7 @@ function Version({ before, isHidden, names, onDone, present, version }: VersionP
       <summary>
         <strong>
           Version {version.version}
-          {isPresent && ', the present one'}
+          {isPresent && ', the current one'}
         </strong>{' '}
         {version.deleted && 'deleted '}by {version.identity}, <Time ms={Number(version.timeMs)} />
         {version.reason === '' ? '' : `: ${version.reason}`}
@@ -133,12 +133,12 @@ function Version({ before, isHidden, names, onDone, present, version }: VersionP
 function Difference({ after, before }: { readonly before: ConfigJson | undefined; readonly after: ConfigJson }) {
   const textOf = (entry: ConfigJson): string => (entry.deleted ? '' : (valueOf(entry) ?? ''));
   if ([before, after].some((entry) => entry !== undefined && valueOf(entry) === undefined)) {
-    return <p class="quiet">The value is no text.</p>;
+    return <p class="quiet">The value is binary.</p>;
   }
   if (before === undefined) return <pre tabIndex={0}>{textOf(after)}</pre>;
   const lines = changedLines(textOf(before), textOf(after), searchMsMax);
-  if (lines === undefined) return <p class="quiet">Too much differs from the version before.</p>;
-  if (lines.length === 0) return <p class="quiet">The value is that of the version before.</p>;
+  if (lines === undefined) return <p class="quiet">The diff is too large to show.</p>;
+  if (lines.length === 0) return <p class="quiet">The value is unchanged.</p>;
   return (
     <pre tabIndex={0} aria-label={`Difference to version ${before.version}`}>
       {lines.map((line, i) => (
@@ -157,7 +157,7 @@ interface RollbackProps {
   readonly onDone: () => void;
 }
 
-/** Makes the value of an earlier version the present one, unless somebody has changed the key meanwhile. */
+/** Restores an earlier version, unless the key was changed concurrently. */
 function Rollback({ names, onDone, present, to }: RollbackProps) {
   const field = useRef<HTMLInputElement>(null);
   const [error, setError] = useState<Error>();

@@ -1,16 +1,16 @@
-// Where the nodes and arrows of the map go: in columns, callers left of what they call.
+// Lays out the map's nodes and edges in columns, with callers to the left of their targets.
 
 export interface Link {
   readonly from: string;
   readonly to: string;
 }
 
-/** A node, or the gap through which an arrow passes a column. */
+/** A node, or the gap through which an edge passes a column. */
 interface Slot {
   column: number;
-  /** Of its middle. */
+  /** The vertical centre. */
   y: number;
-  /** The height that it keeps free. */
+  /** The reserved height. */
   readonly room: number;
   readonly neighbours: Slot[];
 }
@@ -29,15 +29,15 @@ export const boxHeight = 56;
 const gap = 64;
 const margin = 32;
 const sweeps = 12;
-/** More would not fit a window: a longer chain of calls goes on at the left. */
+/** More would not fit a window; longer call chains wrap to the left. */
 const columnsMax = 5;
-/** Parts that no arrow joins stand side by side, as long as they need no more columns together. */
+/** Disconnected components are placed side by side, up to this many columns in total. */
 const shelfColumns = 4;
 
-/** The links must be between the names. The part with the first name is on top. */
+/** Links must connect the given names. The component with the first name is placed on top. */
 export function layOut(names: readonly string[], links: readonly Link[]): Layout {
   const nodes = new Map<string, Slot>();
-  // Callers are placed first. A cycle ends at the node that is being placed, so one of its arrows points back.
+  // Callers are placed first. A cycle ends at the node that is being placed, so one of its edges points back.
   const nodeOf = (name: string): Slot => {
     let node = nodes.get(name);
     if (node === undefined) {
@@ -48,7 +48,7 @@ export function layOut(names: readonly string[], links: readonly Link[]): Layout
     }
     return node;
   };
-  // Beginning far from where calls come in makes that the arrow which leads back to there.
+  // Start farthest from the entry points, so that a cycle's back edge is the one pointing towards them.
   const reached = new Set(names.filter((name) => links.every(({ to }) => to !== name)));
   for (const name of reached) for (const { from, to } of links) if (from === name) reached.add(to);
   for (const name of [...reached].reverse()) nodeOf(name);
@@ -79,7 +79,7 @@ export function layOut(names: readonly string[], links: readonly Link[]): Layout
   };
 }
 
-/** Gives each connected part its shape, and a place of its own. */
+/** Lays out each connected component in its own area. */
 function arrange(slots: readonly Slot[]): void {
   const placed: Slot[] = [];
   let shelf = margin / 2;

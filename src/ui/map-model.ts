@@ -1,4 +1,4 @@
-// What the map shows of the arrows and services that there are.
+// Selects the edges and services that the map shows.
 import { callerText, figuresOf, shortName } from '../format/map-text.ts';
 import type { MapArrow } from '../client/traffic/map-types.ts';
 import type { Link } from './map-layout.ts';
@@ -17,30 +17,30 @@ export interface Arrow extends MapArrow, Link {}
 
 export interface MapNode {
   readonly label: string;
-  /** Undefined: it is no service. */
+  /** Undefined if the node is not a service. */
   readonly count: ServiceCount | undefined;
   /** As `troubleOf`; -1: it only calls, and need not be registered. */
   readonly level: number;
 }
 
 export interface Chosen {
-  /** All that the filter lets through, the important ones first. */
+  /** All edges that match the filter, most important first. */
   readonly listed: readonly Arrow[];
   readonly nodes: ReadonlyMap<string, MapNode>;
-  /** What is drawn, in an order that figures do not change. */
+  /** The nodes and edges to draw, in an order independent of the statistics. */
   readonly names: readonly string[];
   readonly links: readonly Arrow[];
 }
 
 const nodesMax = 24;
-/** The other places are for those that they call or are called by. */
+/** Leaves the remaining nodes for the seeds' callers and dependencies. */
 const seedsMax = 16;
 const linksMax = 48;
-/** Where not all fit, one service brings no more callers, and no more that it calls: it would take all places. */
+/** Limits a service's fan-in and fan-out if not all nodes fit, so that it cannot fill the map. */
 const fanMax = 7;
 
 /**
- * Few enough to read: what is searched for or sick, then the ends of the arrows that fail or are busiest.
+ * Selects a readable subset: matching or unhealthy services, then the ends of failing or busy edges.
  * @param focus `namespace/service`; '': none.
  */
 export function choose(json: MapJson, services: readonly ServiceCount[], focus: string, text: string): Chosen {
@@ -66,12 +66,12 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
     add(arrow.to, true);
     return arrow;
   });
-  // The filter also finds a service without arrows.
+  // The filter also finds a service without edges.
   for (const name of focus ? [focus] : text ? counts.keys() : []) add(name, false);
   const levelOf = (name: string): number => Math.max(0, nodes.get(name)?.level ?? 0);
   const sickFirst = (a: string, b: string): number => levelOf(b) - levelOf(a);
   const isFound = (name: string): boolean => !!nodes.get(name)?.label.toLowerCase().includes(text.toLowerCase());
-  // By powers of two, so that the picture stays while the figures waver.
+  // Rank by powers of two, so that the layout is stable while the statistics fluctuate.
   const rankOf = ({ callsPerMinute, errorsPerMinute, to }: Arrow): number =>
     Math.clz32(errorsPerMinute) * 200 - levelOf(to) * 40 + Math.clz32(callsPerMinute);
   const listed = arrows.filter(({ from, to }) => isFound(from) || isFound(to)).sort((a, b) => rankOf(a) - rankOf(b));
@@ -82,7 +82,7 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
       for (const name of names) drawn.add(name);
     }
   };
-  // Each of these first gets its most important arrow, so that none stands alone.
+  // Add each seed's most important edge first, so that none is isolated.
   const firsts = [...drawn].flatMap((name) => listed.find(({ from, to }) => from === name || to === name) ?? []);
   const taken: Arrow[] = [];
   for (const arrow of new Set([...firsts, ...listed])) {

@@ -9,14 +9,14 @@ import { counted } from './services.tsx';
 
 const askEveryMs = 1_500;
 
-/** Who calls whom. With a service, only its callers and what it calls. */
+/** The service map. With a service, shows only its callers and dependencies. */
 export function CallMap(names: { readonly namespace: string; readonly service: string }) {
   const { namespace, service } = names;
   const focus = service && `${namespace}/${service}`;
   const services = useServices();
   const { again, trouble = services.trouble, value } = useCall<MapJson>('traffic/get-map', names, '');
   const seen = useRef<unknown>(undefined);
-  // A new call would drop the answer to the last one, so a slow member would never be heard.
+  // Wait for the previous response: a new request would discard it, so a slow member's map would never load.
   useEffect(() => {
     if (seen.current !== (trouble ?? value)) again();
     seen.current = trouble ?? value;

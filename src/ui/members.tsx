@@ -35,19 +35,15 @@ function problemsOf(status: StatusJson): readonly Problem[] {
   const add = (isTrue: boolean, text: string, next: string): void => {
     if (isTrue) found.push({ text, next });
   };
-  add(leaderId === '', 'No member leads: nothing can be written.', 'Start the members that do not answer.');
+  add(leaderId === '', 'There is no leader: nothing can be written.', 'Start the members that do not answer.');
   for (const { memberId: id, reachable } of members) {
     add(!reachable, `Member ${id} does not answer.`, 'Start it again. If it is lost for good, replace it.');
   }
-  add(
-    fenced,
-    `Member ${memberId} has another state than the majority.`,
-    'Wait while it takes the state of the leader.',
-  );
+  add(fenced, `Member ${memberId} has diverged from the majority.`, 'Wait while it copies the state from the leader.');
   add(waitingFor !== '', `Member ${memberId} waits for ${waitingFor}.`, 'Start the members that do not answer.');
   const expiresMs = Number(certificateExpiresMs);
   const isOld = expiresMs > 0 && expiresMs < Date.now() + certificateMsMin;
-  add(isOld, `The certificate of member ${memberId} expires soon.`, 'Put a new one in its place.');
+  add(isOld, `The certificate of member ${memberId} expires soon.`, 'Renew it.');
   add(Number(diskFreeBytes) < diskFreeMin, `The disk of member ${memberId} is nearly full.`, 'Free some space.');
   return found;
 }
@@ -66,7 +62,7 @@ export function MembersLine({ trouble, value }: Live<StatusJson>) {
   if (value === undefined) return <footer />;
   const [first, ...more] = problemsOf(value);
   const { leaderId, members } = value;
-  const well = `${members.length === 1 ? 'The only member is' : `All ${members.length} members are`} well; ${leaderId} leads`;
+  const well = `${members.length === 1 ? 'The only member is' : `All ${members.length} members are`} healthy; ${leaderId} leads`;
   return (
     <footer class={first === undefined ? '' : 'bad'}>
       <a href="#/members">

@@ -1,4 +1,4 @@
-// What the member answers, as the page shows it.
+// Converts API responses for display.
 import type { Choosable } from '../base/instances/choose-instances.ts';
 import { formatAge } from '../base/text/duration.ts';
 import { drainText } from '../format/callable-text.ts';
@@ -35,7 +35,7 @@ export interface EndpointJson {
   readonly port?: number;
 }
 
-/** `rollcall.v1.InstanceView`. Streams leave out what is empty. */
+/** `rollcall.v1.InstanceView`. Streams omit empty fields. */
 export interface InstanceJson {
   readonly spec?: {
     readonly id?: string;
@@ -65,7 +65,7 @@ export interface Instance {
   readonly zone: string;
   readonly isCallable: boolean;
   readonly json: InstanceJson;
-  /** What the filter looks through. */
+  /** The text that the filter searches. */
   readonly words: string;
   /** Puts `web-2` before `web-10`. */
   readonly order: string;
@@ -97,7 +97,7 @@ export interface ExplainJson {
   readonly instances: readonly ReportJson[];
 }
 
-/** `CHECK_FAILURE_TIMEOUT` as `timeout`; '' if nothing is said. */
+/** `CHECK_FAILURE_TIMEOUT` as `timeout`; '' if unspecified. */
 function wordOf(value: string | undefined, prefix: string): string {
   const word = (value ?? '').replace(prefix, '').toLowerCase();
   return word === 'unspecified' ? '' : word;
@@ -116,7 +116,7 @@ export function instanceOf(json: InstanceJson): Instance {
   return { id, address, version, zone, isCallable, json, words, order };
 }
 
-/** What decides how many calls it gets. */
+/** Extracts the fields that determine an instance's share of traffic. */
 export function choosableOf({ id, json, version, zone }: Instance): Choosable {
   const { condition = {}, route, spec = {} } = json;
   const failure = Number(wordOf(condition.failure, 'CHECK_FAILURE_') !== '');
@@ -143,7 +143,7 @@ export function drainOf(json: DrainJson): Drain {
   return { selector: selectorOf(json), reason, identity, timeMs: Number(timeMs), expiresMs: Number(expiresMs) };
 }
 
-/** What speaks against a call of the instance; empty: nothing. */
+/** Returns the reasons why an instance is not callable; empty if it is. */
 export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: number): string[] {
   const status = wordOf(spec.status, 'INSTANCE_STATUS_');
   const failure = wordOf(condition.failure, 'CHECK_FAILURE_');
@@ -155,7 +155,7 @@ export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: nu
   ];
 }
 
-/** Of one check; undefined: it passes. */
+/** Describes a check's failure; undefined if it passes. */
 export function checkTrouble(failure: string): string | undefined {
   const word = wordOf(failure, 'CHECK_FAILURE_');
   return word === '' ? undefined : failureOf(word);
@@ -165,7 +165,7 @@ function failureOf(word: string): string {
   return failureText(word as CheckFailure) ?? failureText('unrecognised');
 }
 
-/** What has happened, such as `lease expired`. */
+/** Describes a change, such as `lease expired`. */
 export function changeText({ cause, instance, kind, reason = '' }: ChangeJson): string {
   const what = wordOf(kind, 'CHANGE_KIND_');
   if (what === 'removed') return textOf(wordOf(cause, 'REMOVAL_CAUSE_').replace('_', ' ') || what, reason);
@@ -185,7 +185,7 @@ function textOf(...parts: readonly string[]): string {
   return parts.filter((each) => each !== '').join(': ');
 }
 
-/** The more, the worse; 0: all is well. */
+/** Returns a service's severity level; 0 is healthy. */
 export function troubleOf({ callable, registered }: ServiceCount): number {
   if (registered === 0) return 2;
   if (callable === 0) return 3;
@@ -198,7 +198,7 @@ export function countText({ callable, registered }: ServiceCount): string {
   return callable === registered ? `all ${registered} can be called` : `${callable} of ${registered} can be called`;
 }
 
-/** A command that does the same in a terminal, as a shell reads it. */
+/** Builds the equivalent CLI command, quoted for a shell. */
 export function commandOf(words: readonly string[], namespace: string): string {
   const all = ['rollcall', ...words, ...(namespace === 'default' ? [] : ['--namespace', namespace])];
   return all.map(shownWord).join(' ');
@@ -209,7 +209,7 @@ export function selectorWords(selector: DrainSelector): readonly string[] {
   return value === true ? [`--${name}`] : [`--${name}`, value];
 }
 
-/** `rollcall.v1.ConfigEntry`. Streams leave out what is empty. */
+/** `rollcall.v1.ConfigEntry`. Streams omit empty fields. */
 export interface ConfigJson {
   readonly key: string;
   /** Base64. */
@@ -231,7 +231,7 @@ export function bytesOf({ value = '' }: ConfigJson): Uint8Array {
   return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
 }
 
-/** Undefined: it is no text. */
+/** Returns undefined for a binary value. */
 export function valueOf(entry: ConfigJson): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytesOf(entry));

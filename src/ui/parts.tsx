@@ -2,10 +2,10 @@ import { cloneElement, type ComponentChildren, type VNode } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { Refused, signIn } from './api.ts';
 
-/** Told to the window when the token has changed. */
+/** The window event dispatched when the token changes. */
 export const signedIn = 'rollcall-signed-in';
 
-/** What is wrong, and what to do next. */
+/** Shows an error with advice. */
 export function Trouble({ error }: { readonly error: Error }) {
   if (error instanceof Refused && [401, 403].includes(error.status)) return <SignIn problem={error.message} />;
   const isSilent = !(error instanceof Refused);
@@ -74,7 +74,7 @@ interface TerminalProps {
   readonly children?: ComponentChildren;
 }
 
-/** Beside a view: the commands that do the same, and what else belongs there. */
+/** A view's sidebar: the equivalent CLI commands, then the children. */
 export function Terminal({ children, commands }: TerminalProps) {
   return (
     <aside>
@@ -94,7 +94,7 @@ interface RowsProps<Row> {
   readonly draw: (row: Row) => ComponentChildren;
 }
 
-/** More than these scroll in a box of their own, of which only the visible part is drawn. */
+/** Longer lists are virtualised: they scroll in their own box, and only visible rows are rendered. */
 const wholeMax = 60;
 const spare = 8;
 
@@ -136,7 +136,7 @@ export function Rows<Row>({ draw, keyOf, label, rows }: RowsProps<Row>) {
   );
 }
 
-/** A field that narrows a list; the key "/" leads to it. */
+/** A list filter; the "/" key focuses it. */
 export function Filter({ label, onText }: { readonly label: string; readonly onText: (text: string) => void }) {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -161,7 +161,7 @@ export function Filter({ label, onText }: { readonly label: string; readonly onT
   );
 }
 
-/** A field of a form, with what is wrong with it. */
+/** A form field with its validation error. */
 export function Field({ children, fault, label }: FieldProps) {
   const id = useId();
   return (
@@ -199,7 +199,7 @@ export function Fold({ children, summary }: FoldProps) {
   const line = useRef<HTMLElement>(null);
   const close = (): void => {
     setOpen(false);
-    // What had the focus goes.
+    // The focused element is about to be removed.
     line.current?.focus();
   };
   return (
@@ -213,7 +213,7 @@ export function Fold({ children, summary }: FoldProps) {
 const marks = ['✓', '!', '–', '✕'];
 export const looks = ['good', 'fair', 'bad', 'bad'];
 
-/** Besides the text that says the same. */
+/** A decorative status icon; the adjacent text conveys the same status. */
 export function Mark({ level }: { readonly level: number }) {
   return (
     <span class={`mark ${looks[level]}`} aria-hidden="true">
@@ -222,7 +222,7 @@ export function Mark({ level }: { readonly level: number }) {
   );
 }
 
-/** A heading that gets the focus when its view opens, so that readers and keys go on there. */
+/** A heading that takes focus when its view opens, for screen readers and keyboard navigation. */
 export function Title({ children }: { readonly children: ComponentChildren }) {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {

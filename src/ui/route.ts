@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 
-/** The part of the address behind "#/", as names. */
+/** Returns the URL's path segments after "#/". */
 export function useRoute(): readonly string[] {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
@@ -16,12 +16,12 @@ export function linkOf(...names: readonly string[]): string {
   return `#/${names.map(encodeURIComponent).join('/')}`;
 }
 
-/** Of a service, or of one of its instances. */
+/** Links to a service or one of its instances. */
 export function linkTo(...names: readonly [namespace: string, service: string, ...id: string[]]): string {
   return linkOf('service', ...names);
 }
 
-/** Of another cluster, or of a service there. */
+/** Links to a remote cluster or one of its services. */
 export function linkToCluster(
   cluster: string,
   names?: { readonly namespace: string; readonly service: string },
@@ -33,7 +33,7 @@ export function linkToKey(namespace: string, key: string): string {
   return linkOf('configuration', namespace, key);
 }
 
-/** People can write anything there. */
+/** Tolerates invalid escapes, since users can edit the URL. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);

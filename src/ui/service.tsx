@@ -51,7 +51,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
         <>
           <p class="summary" role="status">
             {countText({ namespace, service, degraded, callable, registered: instances.length })}
-            {degraded && '; callers get those that only a failing check keeps out'}
+            {degraded && '; callers get instances with failing checks'}
           </p>
           <Drains names={{ namespace, service }} drains={drains} onDone={explained.again} />
           {fallback && <FallbackNote report={fallback} />}

@@ -53,7 +53,7 @@ function ServiceRow({ count }: { readonly count: ServiceCount }) {
       <span class="name">{nameOf(count)}</span>
       <span class="why">
         {countText(count)}
-        {degraded && '; callers get those that only a failing check keeps out'}
+        {degraded && '; callers get instances with failing checks'}
       </span>
     </a>
   );

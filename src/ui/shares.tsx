@@ -38,7 +38,7 @@ interface RouteProps {
   readonly onDone: () => void;
 }
 
-/** What the route orders, and what each version gets now. */
+/** Shows each version's configured and actual share of traffic. */
 export function RouteNote({ instances, policy }: Pick<RouteProps, 'instances' | 'policy'>) {
   if (policy?.route === undefined) return null;
   const nowMs = Date.now();
@@ -63,10 +63,10 @@ export function RouteNote({ instances, policy }: Pick<RouteProps, 'instances' | 
   );
 }
 
-/** As many as a route can name. */
+/** The maximum number of versions in a route. */
 const versionsMax = 8;
 
-/** Gives versions their parts of the calls, or removes the route. */
+/** Sets each version's share of traffic, or removes the route. */
 export function RouteForm({ instances, names, onDone, policy }: RouteProps) {
   const present = Object.fromEntries(
     (policy?.route?.shares ?? []).map(({ percent, version }) => [version, `${percent}`]),

@@ -21,7 +21,7 @@ interface LockJson {
   readonly waiting: number;
 }
 
-/** What is copied from and to other registries. */
+/** Shows the status of each sync with another registry. */
 export function Syncs() {
   const ticks = useTicks(everyMs);
   const asked = { namespace: syncNamespace };
@@ -37,7 +37,7 @@ export function Syncs() {
       {syncs?.length === 0 && (
         <div class="note">
           <h2>Nothing is copied from or to another registry</h2>
-          <p>A sync keeps services equal with Consul, Kubernetes, Eureka, Nacos, ZooKeeper or etcd:</p>
+          <p>A sync keeps services in step with Consul, Kubernetes, Eureka, Nacos, ZooKeeper or etcd:</p>
           <Command text="rollcall sync --config sync.yaml" />
         </div>
       )}
@@ -68,7 +68,7 @@ function Sync({ lock, sync }: { readonly sync: SyncStatus; readonly lock: LockJs
       <p class="quiet">
         {kind} at {url}
       </p>
-      <p>{lock ? `It runs on ${lock.holder.reason}${standby}.` : 'No process works for it. Start the sync again.'}</p>
+      <p>{lock ? `It runs on ${lock.holder.reason}${standby}.` : 'No process is running it. Start the sync again.'}</p>
       {directions.map((status) => (
         <Way key={status.direction} sync={sync} status={status} isRunning={lock !== undefined} />
       ))}

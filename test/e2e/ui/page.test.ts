@@ -143,11 +143,11 @@ describe('the page', () => {
     await page.getByRole('link', { name: /nginx/ }).click();
     await expectText('listen 80;');
     await setKey('web/nginx.conf', 'gzip on;\nlisten 8080;\n');
-    await page.getByText('Version 2, the present one').click();
+    await page.getByText('Version 2, the current one').click();
     await expectText('-listen 80;');
     await page.getByText('Version 1').click();
     await page.getByRole('button', { name: 'Roll back', exact: true }).click();
-    await expectText('Version 3, the present one');
+    await expectText('Version 3, the current one');
     const next = 'web/nginx.conf/.next';
     await post('config/put', { key: next, value: '', flags: '10' });
     await expectText('A release gives 10 % of the instances another value.');
@@ -172,7 +172,7 @@ describe('the page', () => {
     await expectText(`rollcall config set shop/greeting '${script}' --if-absent --reason 'new shop'`);
     await name.press('Enter');
     await page.getByRole('heading', { name: 'shop/greeting' }).waitFor();
-    await expectText(/^Version 1, the present one by anonymous, .*: new shop$/);
+    await expectText(/^Version 1, the current one by anonymous, .*: new shop$/);
     await other.getByRole('link', { name: `shop/greeting ${script}` }).click();
     await page.getByText('Change the value…').click();
     await page.getByRole('textbox', { name: 'Value' }).fill('hunter2');
@@ -192,7 +192,7 @@ describe('the page', () => {
     await expectText('It was deleted.', other);
     await other.getByText(/^Version 1/).click();
     await other.getByRole('button', { name: 'Roll back', exact: true }).click();
-    await expectText('Version 5, the present one', other);
+    await expectText('Version 5, the current one', other);
     await other.close();
   });
 
@@ -219,7 +219,7 @@ describe('the page', () => {
     await setKey('checked/.schema', integer);
     await create.click();
     await page.getByRole('heading', { name: 'checked/retries' }).waitFor();
-    await expectText(/^Version 1, the present one/);
+    await expectText(/^Version 1, the current one/);
   });
 
   it('writes nothing unchecked if the member has the files of another version', async () => {
@@ -320,7 +320,7 @@ describe('the page', () => {
     const status = JSON.stringify({ kind: 'consul', url: 'http://consul:8500', namespace: 'default', directions });
     await post('config/put', { namespace: 'rollcall-sync', key: 'old', value: Buffer.from(status).toString('base64') });
     await register('copied', 'a@old', { metadata: { 'rollcall-sync': 'old', 'rollcall-origin': 'copied/a in old' } });
-    await expectText('No process works for it.');
+    await expectText('No process is running it.');
     await expectText('Copies from old: 10m old');
     await expectText(`db/${hostile}: ${script}`);
     await page.getByRole('link', { name: 'copied' }).click();
@@ -377,20 +377,20 @@ describe('the page', () => {
     await page.goto(`${url(1)}/ui/#/configuration`);
     await expectText('token:reader has no right to read');
     await page.goto(`${url(1)}/ui/#/configuration/default/web%2Fnginx.conf`);
-    await expectText('Version 3, the present one');
+    await expectText('Version 3, the current one');
     expect(await page.getByLabel('Token').count()).toBe(0);
     // This user may not read the schema.
     await page.getByText('Change the value…').click();
     await page.getByRole('textbox', { name: 'Value' }).fill('gzip off;');
     await page.getByRole('button', { name: 'Save the value' }).click();
-    await expectText(/^Version 4, the present one/);
+    await expectText(/^Version 4, the current one/);
     await page.reload();
     await page.getByLabel('Token').waitFor();
   });
 
   it('says which member is lost, and when its own is', async () => {
     const [own, , other] = cluster.members.map(({ id }) => id);
-    await expectText('All 3 members are well');
+    await expectText('All 3 members are healthy');
     await cluster.kill(other ?? '', 'SIGKILL');
     await page.getByRole('link', { name: `Member ${other} does not answer.` }).click();
     await expectText(/silent for/);
