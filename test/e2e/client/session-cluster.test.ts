@@ -1,5 +1,4 @@
-// Sessions of the client against three real members: what a process is promised while members, connections and other
-// processes come and go.
+// Tests the session guarantees against three real members, while members, connections and other processes fail.
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
@@ -71,7 +70,7 @@ function open(from: RollcallClient, options: SessionOptions = {}): { readonly se
   return { session, told };
 }
 
-/** Every event of a watch behind its snapshot. */
+/** Records a watch's events after its snapshot. */
 class Events {
   readonly all: WatchEvent[] = [];
   readonly #watch: Watch;
@@ -104,7 +103,7 @@ class Events {
   }
 }
 
-/** Passes bytes on to a member, until the connections are cut. */
+/** A TCP proxy to a member, whose connections can be cut. */
 class Relay {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -152,7 +151,7 @@ class Relay {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Until it is mended no connection is passed on. */
+  /** Drops all connections until the relay is restored. */
   cutForLong(): void {
     this.#isCut = true;
     this.cut();
@@ -173,7 +172,7 @@ async function found(service: string): Promise<string[]> {
   return instances.map(({ id }) => id);
 }
 
-/** Twenty sessions of ten instances each, spread over all members, and who watches them. */
+/** Twenty sessions of ten instances each, spread over all members, and their watcher. */
 class Fleet {
   readonly trouble: ClientError[] = [];
   readonly #service: string;
@@ -205,7 +204,7 @@ class Fleet {
     );
   }
 
-  /** What is not as it was, or was told meanwhile. */
+  /** Returns all changes and events since the start. */
   async differences(): Promise<unknown[]> {
     const { instances } = await client().discover({ service: this.#service });
     const found = new Map(instances.map(({ id, incarnation }) => [id, incarnation]));
@@ -228,7 +227,7 @@ class Fleet {
 const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe('a session with real members', () => {
-  it.each(['a', 'b', 'c'])('registers, changes and removes at member %s', async (id) => {
+  it.each(['a', 'b', 'c'])('registers, updates and deregisters through member %s', async (id) => {
     const { client: port } = must(
       cluster.members.find((member) => member.id === id),
       'member',
@@ -262,7 +261,7 @@ describe('a session with real members', () => {
     expect(await fleet.differences()).toEqual([]);
   });
 
-  it('keeps everything registered without any event while a member stands still', async () => {
+  it('keeps everything registered without any event while a member is stalled', async () => {
     const fleet = await Fleet.of('standstill');
     const leader = await cluster.leader(50_000);
     const still = must(
@@ -270,7 +269,7 @@ describe('a session with real members', () => {
       'a follower',
     ).id;
     const pid = must(cluster.pidOf(still), 'pid');
-    // It answers nothing, and its connections stay.
+    // The member stops responding, but its connections stay open.
     process.kill(pid, 'SIGSTOP');
     await fleet.confirm();
     expect(fleet.trouble.length).toBeGreaterThan(0);
@@ -278,7 +277,7 @@ describe('a session with real members', () => {
     expect(await fleet.differences()).toEqual([]);
   });
 
-  it('has each write applied once over streams that break', async () => {
+  it('applies each write exactly once across stream failures', async () => {
     const service = 'once';
     const relay = await Relay.to(must(cluster.clientAddresses[0], 'address'));
     const { session, told } = open(client({ servers: relay.address }));
@@ -299,7 +298,7 @@ describe('a session with real members', () => {
     expect([session.size, told]).toEqual([152, { lost: [], restored: [] }]);
   });
 
-  it('does not deregister where the stream or the connection only breaks, and does after its time', async () => {
+  it('deregisters after the TTL, not when a stream or connection breaks', async () => {
     const service = 'broken';
     const relay = await Relay.to(must(cluster.clientAddresses[1], 'address'));
     const cutOff = open(client({ servers: relay.address }), { ttlMs: 3_000, restore: false });
@@ -324,7 +323,7 @@ describe('a session with real members', () => {
     await until(() => cutOff.session.state === 'ended', 'it learns of it');
   });
 
-  it('is restored after it was cut off for too long, but for what another process has by then', async () => {
+  it('restores its instances after a long partition, except those taken over by another process', async () => {
     const service = 'restored';
     const relay = await Relay.to(must(cluster.clientAddresses[2], 'address'));
     const { session, told } = open(client({ servers: relay.address }), { ttlMs: 1_000 });
@@ -346,7 +345,7 @@ describe('a session with real members', () => {
     expect(await found(service)).toEqual(['2']);
   });
 
-  it('hears what others take and remove, also while no stream is there', async () => {
+  it('reports takeovers and removals by others, including those made while disconnected', async () => {
     const service = 'lost';
     const relay = await Relay.to(must(cluster.clientAddresses[0], 'address'));
     const { session, told } = open(client({ servers: relay.address }));
@@ -364,7 +363,7 @@ describe('a session with real members', () => {
     const causes = told.lost.map(({ key, cause }) => `${key.id} ${cause}`);
     expect(causes.sort()).toEqual(['1 superseded', '2 deregistered', '3 superseded', '4 deregistered']);
     expect([session.size, session.state]).toEqual([0, 'live']);
-    // Only an explicit start takes it back.
+    // Only an explicit registration reclaims the id.
     expect(await session.register(instanceOf(service, '1'))).toMatchObject({ replaced: true });
   });
 
@@ -384,7 +383,7 @@ describe('a session with real members', () => {
 });
 
 describe('the rest of the client with real members', () => {
-  it('registers a batch at one revision, and finds it by filters, pages and one cut', async () => {
+  it('registers a batch at one revision, and reads it with filters, pages and a snapshot', async () => {
     const service = 'batch';
     const from = client();
     const instances = Array.from({ length: 1_000 }, (_, i) =>
@@ -415,7 +414,7 @@ describe('the rest of the client with real members', () => {
     expect((await from.discoverStream({ servicePrefix: 'bat' })).instances).toHaveLength(1_000);
   });
 
-  it('watches through a filter, acknowledges what was read, and goes on when the member is killed', async () => {
+  it('watches with a filter, acknowledges batches, and resumes when the member is killed', async () => {
     const service = 'filtered';
     const { session } = open(client());
     const set = client().watchSet({ service, filter: { tags: ['canary'] } });

@@ -1,4 +1,4 @@
-// The test kit as the package has it, in programs of users. It runs what is in dist/.
+// Runs the packaged test kit from dist/ in user programs.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -43,22 +43,19 @@ function outcomeOf(type: keyof typeof programs, text: string): object {
   return { status, stdout, stderr };
 }
 
-it.each(['module', 'commonjs'] as const)(
-  'a program of type %s ends by itself, and nothing of the registry is left',
-  (type) => {
-    const stdout = '[["127.0.0.1:8080"],[]]\n';
-    expect(outcomeOf(type, programs[type])).toEqual({ status: 0, stdout, stderr: '' });
-    expect(readdirSync(folder)).toEqual([]);
-  },
-);
+it.each(['module', 'commonjs'] as const)('a %s program exits by itself and leaves no registry data', (type) => {
+  const stdout = '[["127.0.0.1:8080"],[]]\n';
+  expect(outcomeOf(type, programs[type])).toEqual({ status: 0, stdout, stderr: '' });
+  expect(readdirSync(folder)).toEqual([]);
+});
 
-it('a program that exits without a stop leaves no data either', () => {
+it('a program that exits without calling stop leaves no data', () => {
   const text = "import { startRegistry } from 'rollcall/testkit'; await startRegistry(); process.exit(3);";
   expect(outcomeOf('module', text)).toEqual({ status: 3, stdout: '', stderr: '' });
   expect(readdirSync(folder)).toEqual([]);
 });
 
-it('a registry that cannot write any more breaks its connections, and says why when it is stopped', () => {
+it('a registry that cannot write drops its connections, and stop reports why', () => {
   const text = `
     import { readdirSync, rmSync } from 'node:fs';
     import { RollcallClient } from 'rollcall';
@@ -71,7 +68,7 @@ it('a registry that cannot write any more breaks its connections, and says why w
     const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 15_000 });
     const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
     let code;
-    // The log goes on to its next file after 4 MiB.
+    // The log rolls over to its next file after 4 MiB.
     for (let i = 0; i < 20 && code === undefined; i++) {
       const metadata = { a: String(i).padEnd(8_000) };
       const instances = Array.from({ length: 100 }, (_, n) => ({ service: 'web', id: String(n), endpoints, metadata }));

@@ -101,7 +101,7 @@ describe('client.fetch', () => {
     expect([isSuppressed, isTracingSuppressed(api.context.active())]).toEqual([true, false]);
   });
 
-  it('names the attempt that has failed, and who is avoided and why', async () => {
+  it('records the failed attempt and the avoided instances with reasons', async () => {
     const [closed = 0] = await freePorts(1);
     await Promise.all([put('cart', 'good', port), put('cart', 'dead', closed), put('cart', 'drained', 1)]);
     await put('cart', 'new', 2, { status: 'starting' });
@@ -139,7 +139,7 @@ describe('calls to the registry', () => {
     expect(spanOf('rollcall.v1.Registry/RenewLease')?.attributes).toMatchObject({ 'error.type': 'UNKNOWN_LEASE' });
   });
 
-  it('need the real module', () => {
+  it('require the real @opentelemetry/api module', () => {
     const openTelemetry = { trace: {}, context: {}, propagation: {} };
     expect(() => new RollcallClient({ openTelemetry })).toThrow('openTelemetry: is not the module @opentelemetry/api');
   });
@@ -188,7 +188,7 @@ describe.each([{}, { policy: 'least-loaded' } as const])('rollcall:/// with %o',
     expect(spanOf('echo')?.attributes).toMatchObject(attributes);
   });
 
-  it('continues the trace that the metadata names, also in the first call', async () => {
+  it('continues the trace in the metadata, including on the first call', async () => {
     const call = await open('echo');
     const metadata = new grpc.Metadata();
     metadata.set('traceparent', `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`);

@@ -1,4 +1,4 @@
-// Chromium, and calls of the JSON interface, for the tests of the page.
+// Chromium and HTTP API helpers for the web UI tests.
 import { existsSync } from 'node:fs';
 import { type Agent, request } from 'node:http';
 import { delimiter, join } from 'node:path';
@@ -19,7 +19,7 @@ export function startBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: must(program, 'chromium'), args });
 }
 
-/** @param agent Has the connection. Default: one for this call alone. */
+/** @param agent Provides the connection. Default: a new one for this request. */
 export function postTo(url: string, path: string, message: object, agent: Agent | false = false): Promise<void> {
   return new Promise((resolve, reject) => {
     const options = { method: 'POST', headers: { 'content-type': 'application/json' }, agent };
@@ -39,7 +39,7 @@ interface Fault {
   readonly impact: string;
 }
 
-/** What axe finds in both colour schemes. The page must be opened with `bypassCSP`. */
+/** Returns axe's violations in both colour schemes. The page must be opened with `bypassCSP`. */
 export async function faultsOf(page: Page): Promise<readonly Fault[]> {
   const found: Fault[] = [];
   await page.evaluate(axe.source);

@@ -47,7 +47,7 @@ async function register(services: readonly string[], id: string): Promise<void> 
   await postTo(url, 'registry/batch-register', { items, persistent: true });
 }
 
-/** Until the test ends. A member keeps one report for each connection, and only for seconds. */
+/** Reports calls until the test ends. A member keeps one report per connection, and only for seconds. */
 async function keepReporting(all: Calls): Promise<void> {
   const callers = Object.entries(all).map(([service, called]) => {
     const digests = called.map(([name, calls, errors = 0]) => ({
@@ -100,7 +100,7 @@ afterAll(async () => {
   await place?.stop();
 });
 
-it('draws ten services as they begin to call, and leads to the reason of a sick one', async () => {
+it('draws ten services as calls start, and links to the cause of an unhealthy one', async () => {
   await page.getByRole('link', { name: 'Map' }).click();
   await page.getByText('No calls are known').waitFor();
   for (const id of ['a', 'b']) await register([...Object.keys(shop), 'stock', 'mail'], id);
@@ -132,7 +132,7 @@ it('draws ten services as they begin to call, and leads to the reason of a sick 
   await page.getByText(/^drained by anonymous .* ago: new disk$/).waitFor();
 });
 
-it('tells what is missing, and shows a caller that is no service as text', async () => {
+it('reports missing data, and renders a non-service caller as plain text', async () => {
   const identity = 'jwt:a:<img src=x>/b';
   const arrows = [{ ...unreported, identity, target: 'other/gone' }];
   await page.route(/get-map/, (route) => route.fulfill({ json: { arrows, truncated: true, silentMembers: ['b'] } }));
@@ -146,7 +146,7 @@ it('tells what is missing, and shows a caller that is no service as text', async
   expect(await page.locator('img').count()).toBe(0);
 });
 
-it('draws the sick and busy ones of 1,000 services, and finds any other', async () => {
+it('draws the unhealthy and busy ones of 1,000 services, and finds the others by filter', async () => {
   const nameOf = (i: number): string => `s-${String(i % 1_000).padStart(3, '0')}`;
   const names = Array.from({ length: 1_000 }, (_, i) => nameOf(i));
   await register(names, 'a');

@@ -48,7 +48,7 @@ beforeAll(async () => {
   if (!hasBrowser) return;
   directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
   const members = await planMembers(3, true);
-  // The first member trusts everybody, so that rights can be given.
+  // The first member trusts everybody, so that permissions can be granted.
   const trusting = 'auth: {administrators: [anonymous]}\n';
   const extraConfiguration = new Map([[must(members[0], 'first member').id, trusting]]);
   cluster = new ProcessCluster({ directory, members, extraConfiguration });
@@ -115,7 +115,7 @@ describe('the page', () => {
     await expectText('can be called: repaired');
   });
 
-  it('sets a route, shows what each version gets, and removes it', async () => {
+  it("sets a route, shows each version's share, and removes the route", async () => {
     const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
     for (const version of ['v1', '<b>v2']) {
       await post('registry/register', {
@@ -137,7 +137,7 @@ describe('the page', () => {
     for (const id of ['v1', '<b>v2']) await post('registry/deregister', { key: { service: 'routed', id } });
   });
 
-  it('shows what has changed in a setting, and rolls it back', async () => {
+  it("shows a setting's diff and rolls it back", async () => {
     await setKey('web/nginx.conf', 'gzip on;\nlisten 80;\n');
     await page.getByRole('link', { name: 'Configuration' }).click();
     await page.getByRole('link', { name: /nginx/ }).click();
@@ -156,7 +156,7 @@ describe('the page', () => {
     await page.getByText('A release gives').waitFor({ state: 'detached' });
   });
 
-  it('creates a key, and shows it and its changes at once to others', async () => {
+  it('creates a key, and shows its changes live in other tabs', async () => {
     const other = await browser.newPage();
     await other.goto(`${url(1)}/ui/#/configuration`);
     await page.getByRole('link', { name: 'Configuration' }).click();
@@ -196,7 +196,7 @@ describe('the page', () => {
     await other.close();
   });
 
-  it('refuses a value that a schema refuses, in the words of the client library', async () => {
+  it("rejects a schema violation with the client library's message", async () => {
     const integer = '{ "properties": { "retries": { "type": "integer" } } }';
     await setKey('checked/.schema', integer);
     const client = new RollcallClient({ servers: cluster.clientAddresses });
@@ -222,7 +222,7 @@ describe('the page', () => {
     await expectText(/^Version 1, the current one/);
   });
 
-  it('writes nothing unchecked if the member has the files of another version', async () => {
+  it('does not skip validation if the member serves assets of another version', async () => {
     await setKey('upgraded/.schema', '{}');
     await page.route(/\/ui\/(?!page-)[^/]*\.js$/, (route) => route.fulfill({ status: 404 }));
     await page.goto(`${url(0)}/ui/#/configuration`);
@@ -234,7 +234,7 @@ describe('the page', () => {
     expect(await found.json()).not.toHaveProperty('entry');
   });
 
-  it('shows what users have written as text', async () => {
+  it('escapes user-supplied content', async () => {
     const more = { version: script, tags: [script], metadata: { [script]: script } };
     await register('hostile', hostile, more);
     await page.getByRole('link', { name: /hostile/ }).click();
@@ -264,7 +264,7 @@ describe('the page', () => {
     expect(await list.getByRole('link').count()).toBe(1);
   });
 
-  it('shows the first keys of many, more when asked, and the changes of all that it shows', async () => {
+  it('loads more keys on request, and keeps all loaded keys live', async () => {
     const nameOf = (i: number): string => `many/${String(i).padStart(4, '0')}`;
     for (let from = 0; from < 2_560; from += 128) {
       await post('config/txn', { then: Array.from({ length: 128 }, (_, i) => ({ key: nameOf(from + i) })) });
@@ -297,7 +297,7 @@ describe('the page', () => {
     expect(await list.getByText('behind what is shown').count()).toBe(0);
   });
 
-  it('takes all parts of a reset', async () => {
+  it('applies all parts of a reset', async () => {
     const part = (key: string, more: boolean): string => {
       const entries = [{ key, version: '1', timeMs: '1' }];
       return `data: ${JSON.stringify({ kind: 'CONFIG_BATCH_KIND_RESET', entries, more })}\n\n`;
@@ -311,7 +311,7 @@ describe('the page', () => {
     expect(await keys.locator('.name').allTextContents()).toEqual(['reset/a', 'reset/b']);
   });
 
-  it('says what a sync copies, what it leaves out, and where a copy is from', async () => {
+  it("shows a sync's copied and skipped instances, and a copy's origin", async () => {
     await page.getByRole('link', { name: 'Sync' }).click();
     await expectText('Nothing is copied from or to another registry');
     const leftOutInstances = [{ service: 'db', id: hostile, reason: script }];
@@ -329,7 +329,7 @@ describe('the page', () => {
     await post('registry/deregister', { key: { service: 'copied', id: 'a@old' } });
   });
 
-  it('has no serious fault for readers of screens', async () => {
+  it('has no serious accessibility violations', async () => {
     const read = await browser.newPage({ bypassCSP: true });
     const found: unknown[] = [];
     for (const view of [
@@ -351,7 +351,7 @@ describe('the page', () => {
     expect(found).toEqual([]);
   });
 
-  it('asks for a token where rights are enforced, and forgets it when reloaded', async () => {
+  it('asks for a token if access control is enforced, and forgets it on reload', async () => {
     const token = `rct_${'a'.repeat(43)}`;
     await post('access/create-token', {
       name: 'reader',
@@ -388,7 +388,7 @@ describe('the page', () => {
     await page.getByLabel('Token').waitFor();
   });
 
-  it('says which member is lost, and when its own is', async () => {
+  it('reports an unreachable member, including the one serving the page', async () => {
     const [own, , other] = cluster.members.map(({ id }) => id);
     await expectText('All 3 members are healthy');
     await cluster.kill(other ?? '', 'SIGKILL');

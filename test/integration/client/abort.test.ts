@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => client.close());
 
-describe('a signal that is aborted', () => {
+describe('an aborted signal', () => {
   it('ends a call at once, with its reason as the cause', async () => {
     const { signal } = controller;
     const calls = [
@@ -25,13 +25,13 @@ describe('a signal that is aborted', () => {
     for (const error of await Promise.all(calls)) expect(error).toMatchObject({ reason: 'CANCELLED', cause });
   });
 
-  it('lets no call begin', async () => {
+  it('prevents new calls', async () => {
     controller.abort();
     const call = client.status({ signal: controller.signal });
     await expect(call).rejects.toMatchObject({ reason: 'CANCELLED', mayHaveApplied: false });
   });
 
-  it('closes what the method has opened', async () => {
+  it('closes the resources that the method opened', async () => {
     const { signal } = controller;
     const next = client.watch({ signal }).next();
     const session = client.openSession({ signal });

@@ -16,7 +16,7 @@ const instance = {
 };
 const lifetime = { ttlMs: 10_000 };
 
-describe('an argument of the wrong kind', () => {
+describe('an argument of the wrong type', () => {
   it.each<readonly [string, string, unknown]>([
     ['register', 'options', undefined],
     ['register', 'instance', { lifetime }],
@@ -41,7 +41,7 @@ describe('an argument of the wrong kind', () => {
     ['discoverStream', 'namespace', { namespace: 1 }],
     ['listServices', 'consistency', { consistency: 'strong' }],
     ['statusOf', 'servers', 'nowhere'],
-  ])('%s rejects by its name: %s', async (method, field, given) => {
+  ])('%s rejects and names the field %s', async (method, field, given) => {
     const call = (client as unknown as Record<string, (given: unknown) => Promise<unknown>>)[method];
     const error = await call?.call(client, given).then(
       () => undefined,
@@ -51,7 +51,7 @@ describe('an argument of the wrong kind', () => {
     expect(error).toMatchObject({ reason: 'INVALID_FIELD', field });
   });
 
-  it('is refused before a watch, a keeper or a session begins', () => {
+  it('is rejected before a watch, keeper or session starts', () => {
     const wrong = 5 as never;
     expect(() => client.watch({ service: wrong })).toThrow(ClientError);
     expect(() => client.keepAlive({ leaseIds: wrong })).toThrow(ClientError);
@@ -71,17 +71,17 @@ describe('a misspelt option', () => {
     ['discover', { service: 'web', filter: { zone: 'a' } }, 'filter.zone: is not an option; did you mean zones?'],
     ['discover', { service: 'web', min_revision: 5 }, 'min_revision: is not an option; did you mean minRevision?'],
     ['deregister', { service: 'web', id: 'a', raeson: 'x' }, 'raeson: is not an option; did you mean reason?'],
-  ])('of %s is refused, with the right name: %j', async (method, given, message) => {
+  ])('is rejected by %s with a suggestion: %j', async (method, given, message) => {
     const call = (client as unknown as Record<string, (given: unknown) => Promise<unknown>>)[method];
     await expect(call?.call(client, given)).rejects.toThrow(message);
   });
 
-  it('of a client is refused when it is made', () => {
+  it('is rejected by the client constructor', () => {
     expect(() => new RollcallClient({ server: '127.0.0.1:1' } as object)).toThrow('did you mean servers?');
     expect(() => new RollcallClient({ servers: '127.0.0.1:1', callTimeout: 5 } as object)).toThrow('callTimeoutMs?');
   });
 
-  it('does not keep programs from handing over whole objects of the library', async () => {
+  it('is not reported for objects returned by the library', async () => {
     const brief = new RollcallClient({ servers: await deadAddress(), failFast: true });
     const seen = { ...instance, incarnation: 5, leaseId: 7, createRevision: 5, modifyRevision: 5, callable: true };
     await expect(brief.register({ instance: seen, lifetime })).rejects.toMatchObject({ reason: 'UNREACHABLE' });
@@ -92,7 +92,7 @@ describe('a misspelt option', () => {
   });
 });
 
-it('a port may be a text, as environment variables are', async () => {
+it('accepts a port as a string, as from an environment variable', async () => {
   const brief = new RollcallClient({ servers: await deadAddress(), failFast: true });
   const port = '8080' as unknown as number;
   const call = brief.register({ instance: { service: 'web', endpoints: [{ port }] }, lifetime });

@@ -50,7 +50,7 @@ async function read(parts: AsyncIterable<BackupPart>): Promise<{ texts: string[]
   }
 }
 
-it('reads all parts, also those that come after the status', async () => {
+it('reads all parts, including those that arrive after the status', async () => {
   const many = Array.from({ length: 100 }, (_, i) => part(String(i)));
   const client = await setUp(serve(part('head', 9), ...many));
   const { error, texts } = await read(client.cluster.backup());
@@ -58,7 +58,7 @@ it('reads all parts, also those that come after the status', async () => {
   expect(texts).toEqual(['9 head', ...many.map((_, i) => `0 ${i}`)]);
 });
 
-it('asks the next member if one is busy or does not serve, and says so if all are', async () => {
+it('tries the next member if one is busy or not serving, and fails if all are', async () => {
   const busy = { reason: 'OVERLOADED', retryAfterMs: 600_000 } as const;
   const client = await setUp(refuse(busy), refuse({ reason: 'NOT_SERVING', retryAfterMs: 50 }), serve(part('a')));
   expect(await read(client.cluster.backup())).toEqual({ texts: ['0 a'], error: undefined });
@@ -67,14 +67,14 @@ it('asks the next member if one is busy or does not serve, and says so if all ar
   expect(error).toMatchObject({ reason: 'OVERLOADED', code: 'RESOURCE_EXHAUSTED' });
 });
 
-it('does not begin again after the first part, and tells the error', async () => {
+it('reports an error after the first part without retrying', async () => {
   const client = await setUp(refuse({ reason: 'MEMBER_FENCED' }, part('a', 5)), serve(part('b')));
   const { error, texts } = await read(client.cluster.backup());
   expect(texts).toEqual(['5 a']);
   expect(error?.reason).toBe('MEMBER_FENCED');
 });
 
-it('ends with its signal and with the client, and leaves no stream', async () => {
+it('closes its stream on abort or when the client closes', async () => {
   const hang = (stream: Stream): void => void stream.write(part('a', 5));
   const client = await setUp(hang);
   const stop = new AbortController();
@@ -89,7 +89,7 @@ it('ends with its signal and with the client, and leaves no stream', async () =>
   await expect.poll(() => members[0]?.openStreams).toBe(0);
 });
 
-it('refuses a wrong argument', async () => {
+it('rejects an invalid argument', async () => {
   const client = await setUp(serve());
   const { error } = await read(client.cluster.backup({ signal: 1 as unknown as AbortSignal }));
   expect(error?.field).toBe('signal');

@@ -43,8 +43,8 @@ function requestIds(seen: FakeMember): string[] {
   return seen.seen.map(({ request }) => v1.RegisterRequest.decode(request).requestId);
 }
 
-describe('calls of a client', () => {
-  it('registers, and sends what was given and nothing else', async () => {
+describe('client calls', () => {
+  it('sends only the given fields when registering', async () => {
     const a = await member({ unary: () => registered });
     const answer = await client([a.address]).register({
       instance: {
@@ -67,7 +67,7 @@ describe('calls of a client', () => {
     expect(sent.requestId).toMatch(/^[0-9a-f]{24}$/);
   });
 
-  it('passes over a member that is not there, and stays with the one that works', async () => {
+  it('skips an unreachable member and sticks to the working one', async () => {
     const b = await member({ unary: () => discovered });
     const c = client([await deadAddress(), b.address]);
     expect((await c.discover({ service: 'web' })).known).toBe(true);
@@ -75,7 +75,7 @@ describe('calls of a client', () => {
     expect(b.seen).toHaveLength(2);
   });
 
-  it('repeats a write with the same request id, and draws another for the next write', async () => {
+  it('retries a write with the same request id, and uses a new id for the next write', async () => {
     const a = await member({
       unary: (_, __, n) => (n === 0 ? { reason: 'OUTCOME_UNKNOWN', retryAfterMs: 1 } : registered),
     });
@@ -88,7 +88,7 @@ describe('calls of a client', () => {
     expect(a.seen[1]?.request).toEqual(a.seen[0]?.request);
   });
 
-  it('takes a write whose connection breaks to the next member, with the same request id', async () => {
+  it('retries a write on the next member with the same request id if the connection breaks', async () => {
     const a: FakeMember = await member({
       unary: () => {
         a.kill();
@@ -100,7 +100,7 @@ describe('calls of a client', () => {
     expect(requestIds(b)).toEqual(requestIds(a));
   });
 
-  it('leaves a member whose connection takes no further stream', async () => {
+  it('fails over if a connection accepts no more streams', async () => {
     const full = createServer().on('stream', (stream) => {
       stream.on('error', () => undefined);
       stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
@@ -114,7 +114,7 @@ describe('calls of a client', () => {
   });
 
   it.each(['NOT_SERVING', 'MEMBER_FENCED'] as const)(
-    'does not wait for a member that asks for a pause with %s where there is another',
+    'ignores the retry delay of %s if there is another member',
     async (reason) => {
       const a = await member({ unary: () => ({ reason, retryAfterMs: 60_000 }) });
       const b = await member({ unary: () => discovered });
@@ -123,7 +123,7 @@ describe('calls of a client', () => {
     },
   );
 
-  it('tells what the member said, and does not repeat what is pointless', async () => {
+  it('reports a non-retryable error without retrying', async () => {
     const a = await member({ unary: () => ({ reason: 'INVALID_FIELD', field: 'instance.endpoints[0].port' }) });
     const error = await failureOf(client([a.address]).register({ instance, lifetime }));
     expect(error).toMatchObject({
@@ -157,20 +157,20 @@ describe('calls of a client', () => {
     ['page_size', (c: RollcallClient) => c.discover({ service: 'web', pageSize: 2.5 })],
     ['min_revision', (c: RollcallClient) => c.listServices({ minRevision: 2.5 })],
     ['timeoutMs', (c: RollcallClient) => c.statusOf('127.0.0.1:1', { timeoutMs: Number.NaN })],
-  ])('sends no number that %s does not hold', async (field, call) => {
+  ])('rejects a number that does not fit %s before sending', async (field, call) => {
     const a = await member({ unary: () => registered });
     expect(await failureOf(call(client([a.address])))).toMatchObject({ reason: 'INVALID_FIELD', field });
     expect(a.seen).toHaveLength(0);
   });
 
-  it('gives up at once where a member asks for more time than there is, with nothing applied', async () => {
+  it('fails immediately as not applied if the retry delay exceeds the deadline', async () => {
     const a = await member({ unary: () => ({ reason: 'NO_LEADER', retryAfterMs: 60_000 }) });
     const error = await failureOf(client([a.address]).register({ instance, lifetime }));
     expect(error).toMatchObject({ reason: 'NO_LEADER', retryAfterMs: 60_000, mayHaveApplied: false });
     expect(a.seen).toHaveLength(1);
   });
 
-  it('says of a write whose answer cannot be read that it may have been applied', async () => {
+  it("sets mayHaveApplied if a write's response is malformed", async () => {
     const garbage = { finish: () => Buffer.from('0aff', 'hex') };
     const c = client([(await member({ unary: () => garbage })).address]);
     const unread = { reason: 'BAD_ANSWER', mayHaveApplied: true };
@@ -178,7 +178,7 @@ describe('calls of a client', () => {
     expect(await failureOf(c.discover({ service: 'web' }))).toMatchObject({ ...unread, mayHaveApplied: false });
   });
 
-  it('fails fast with the outcome unknown where a member ends during a write', async () => {
+  it('fails fast with OUTCOME_UNKNOWN if a member dies during a write', async () => {
     const a: FakeMember = await member({
       unary: () => {
         a.kill();
@@ -190,7 +190,7 @@ describe('calls of a client', () => {
     expect(error).toMatchObject({ code: 'UNAVAILABLE', reason: 'OUTCOME_UNKNOWN', mayHaveApplied: true });
   });
 
-  it('waits for a member to come, unless it is to fail fast', async () => {
+  it('waits for a member to start, unless failFast is set', async () => {
     const address = await deadAddress();
     const fast = await failureOf(client([address], { failFast: true }).discover({ service: 'web' }));
     expect(fast).toMatchObject({ code: 'UNAVAILABLE', reason: 'UNREACHABLE', address });
@@ -200,7 +200,7 @@ describe('calls of a client', () => {
     expect((await patient).known).toBe(true);
   });
 
-  it('tells of each attempt that failed while it goes on, and not of the last', async () => {
+  it('calls onRetry for each failed attempt except the last', async () => {
     const a = await member({ unary: (_, __, n) => (n < 2 ? { reason: 'NO_LEADER', retryAfterMs: 20 } : discovered) });
     const told: [string, number][] = [];
     const onRetry = ({ reason }: ClientError, elapsedMs: number): unknown => told.push([reason, elapsedMs]);
@@ -213,7 +213,7 @@ describe('calls of a client', () => {
     expect(told).toHaveLength(2);
   });
 
-  it('gathers pages, none of a member that is behind the first, and says whether they are one cut', async () => {
+  it('collects pages no older than the first, and reports whether they share a revision', async () => {
     const view = (id: string) => ({ spec: { service: 'web', id }, meta: { incarnation: 1 } });
     const pages = [
       { header: { revision: 5, member: 'a' }, known: true, instances: [view('1')], nextPageToken: 't' },
@@ -233,7 +233,7 @@ describe('calls of a client', () => {
     ]);
   });
 
-  it('registers a batch with its conditions, and tells what became of each', async () => {
+  it('registers a batch with conditions, and returns each result', async () => {
     const { BATCH_REGISTER_STATUS_REGISTERED, BATCH_REGISTER_STATUS_REPLACED, BATCH_REGISTER_STATUS_KEPT } =
       v1.BatchRegisterStatus;
     const results = [
@@ -268,7 +268,7 @@ describe('calls of a client', () => {
     expect(first?.requestId).toMatch(/^[0-9a-f]{24}$/);
   });
 
-  it('discovers by a filter, the same on every page', async () => {
+  it('sends the same filter with every page request', async () => {
     const a = await member({
       unary: (_, __, n) => v1.DiscoverResponse.encode({ header, known: true, nextPageToken: n === 0 ? 't' : '' }),
     });
@@ -279,7 +279,7 @@ describe('calls of a client', () => {
     expect(filters[1]).toEqual(filters[0]);
   });
 
-  it('discovers one consistent cut over a stream, within its time', async () => {
+  it('streams a consistent snapshot within the timeout', async () => {
     const spec = (id: string) => ({ spec: { service: 'web', id }, meta: { incarnation: 1 } });
     const event = (id: string) => ({ kind: v1.WatchEventKind.WATCH_EVENT_KIND_PUT, revision: 5, instance: spec(id) });
     const creates: unknown[] = [];
@@ -312,12 +312,12 @@ describe('calls of a client', () => {
     expect(await cutOff).toMatchObject({ reason: 'CLOSED' });
   });
 
-  it('does not follow page tokens in a circle', async () => {
+  it('detects a page token cycle', async () => {
     const a = await member({ unary: () => v1.ListServicesResponse.encode({ header, nextPageToken: 'again' }) });
     expect(await failureOf(client([a.address]).listServices())).toMatchObject({ reason: 'BAD_ANSWER' });
   });
 
-  it('asks one member for its status, also one that it was not given', async () => {
+  it('gets the status of a member that is not in servers', async () => {
     const report = { memberId: 'b', role: v1.MemberRole.MEMBER_ROLE_LEADER, members: [{ memberId: 'b' }] };
     const b = await member({ unary: () => v1.StatusResponse.encode(report) });
     const dead = await deadAddress();
@@ -326,7 +326,7 @@ describe('calls of a client', () => {
     expect(await failureOf(c.statusOf(dead))).toMatchObject({ reason: 'UNREACHABLE' });
   });
 
-  it('ends all calls when it is closed, and its connections', async () => {
+  it('ends all calls and connections on close', async () => {
     const a = await member({ unary: () => 'hang' });
     const c = client([a.address]);
     const call = failureOf(c.discover({ service: 'web' }));
@@ -340,7 +340,7 @@ describe('calls of a client', () => {
     expect(await failureOf(c.discover({ service: 'web' }))).toMatchObject({ reason: 'CLOSED' });
   });
 
-  it('bounds the calls under way', async () => {
+  it('limits the calls in flight', async () => {
     const a = await member({ unary: () => 'hang' });
     const c = client([a.address], { callTimeoutMs: 60_000 });
     const calls = Array.from({ length: 2_048 }, () => failureOf(c.status()));
@@ -350,13 +350,13 @@ describe('calls of a client', () => {
   });
 
   it.each(['', 'host', 'host:0', 'host:70000', 'a b:1', '::1:7400', '[::1:7400', 'http://host:1'])(
-    'refuses the address "%s"',
+    'rejects the address "%s"',
     (address) => {
       expect(() => new RollcallClient({ servers: address })).toThrow(/write host:port/);
     },
   );
 
-  it('takes 1 to 64 addresses', () => {
+  it('accepts 1 to 64 addresses', () => {
     const addresses = Array.from({ length: 65 }, (_, i) => `127.0.0.1:${i + 1}`);
     client(addresses.slice(1));
     expect(() => new RollcallClient({ servers: addresses })).toThrow(/at most 64/);

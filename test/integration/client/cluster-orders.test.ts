@@ -43,13 +43,13 @@ const membership = {
 };
 const told = (): Answer => v1.ListMembersResponse.encode({ membership });
 
-/** As protobufjs writes it, without the fields that are at their default. */
+/** The protobufjs encoding, which omits default values. */
 function hexOf(request: { finish(): Uint8Array }): string {
   return Buffer.from(request.finish()).toString('hex');
 }
 
-describe('orders of a cluster', () => {
-  it('ask for the members, and tell a kind of a newer version as unknown', async () => {
+describe('cluster operations', () => {
+  it('list members, and report a kind from a newer version as unknown', async () => {
     const { cluster } = await setUp(told);
     const kinds = ['voter', 'learner', 'outgoing', 'unknown'];
     expect(await cluster.members()).toEqual({
@@ -58,7 +58,7 @@ describe('orders of a cluster', () => {
     });
   });
 
-  it('send what was asked for, without force unless it is said', async () => {
+  it('send the given options, with force off by default', async () => {
     const { member, cluster } = await setUp(told);
     await cluster.addMember({ peerAddress: 'd:1' });
     await cluster.addMember({ peerAddress: 'd:1', learnerOnly: true, force: true });
@@ -76,7 +76,7 @@ describe('orders of a cluster', () => {
     );
   });
 
-  it('wait for another change, and say in the end that nothing was done', async () => {
+  it('wait for a concurrent change, and fail as not applied at the deadline', async () => {
     const busy = { reason: 'CHANGE_UNDER_WAY', retryAfterMs: 20 } as const;
     const { member, cluster } = await setUp((_method, _request, n) => (n < 3 ? busy : told()));
     expect(await cluster.removeMember({ memberId: 'c' })).toMatchObject({ index: 7 });
@@ -87,7 +87,7 @@ describe('orders of a cluster', () => {
     expect([error.reason, error.mayHaveApplied]).toEqual(['CHANGE_UNDER_WAY', false]);
   });
 
-  it('repeat a change of which nobody knows whether it was taken: what holds already is no error', async () => {
+  it('retry a change with an unknown outcome, since it is idempotent', async () => {
     const { member, cluster } = await setUp((_method, _request, n) =>
       n === 0 ? { reason: 'OUTCOME_UNKNOWN' } : told(),
     );
@@ -95,7 +95,7 @@ describe('orders of a cluster', () => {
     expect(member.seen).toHaveLength(2);
   });
 
-  it('hand over once: a second time it could go on to yet another member', async () => {
+  it('do not retry a leadership transfer, which could move leadership again', async () => {
     for (const reason of ['OUTCOME_UNKNOWN', 'TRANSFER_FAILED'] as const) {
       const { member, cluster } = await setUp(() => ({ reason, retryAfterMs: 1 }));
       const error = await failureOf(cluster.transferLeadership());
@@ -107,7 +107,7 @@ describe('orders of a cluster', () => {
     expect([await cluster.transferLeadership('b'), member.seen.length]).toEqual(['b', 2]);
   });
 
-  it('reach a member that is there, and tell what it refused with its facts', async () => {
+  it('find a reachable member, and report its rejection with the facts', async () => {
     const refusal = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'not-caught-up' } } as const;
     const { member } = await setUp(() => refusal);
     const client = new RollcallClient({ servers: [await deadAddress(), member.address], spread: false });

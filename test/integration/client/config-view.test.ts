@@ -38,7 +38,7 @@ it('has the parsed values of a prefix, and follows their changes', async () => {
   await until(() => view.get().retries === 4, 'the new value');
   await client.config.delete('a/retries');
   await until(() => view.get().retries === 1, 'the default');
-  // Only what `parse` makes of the keys counts.
+  // Listeners see only changes to the parsed result.
   expect(seen).toEqual([
     [{ retries: 4 }, { retries: 3 }],
     [{ retries: 1 }, { retries: 4 }],
@@ -49,7 +49,7 @@ it('has the parsed values of a prefix, and follows their changes', async () => {
   expect([seen.length, view.get(), view.ageMs >= 0]).toEqual([2, { retries: 1 }, true]);
 });
 
-it('has the next value of a key if a release reaches its instance', async () => {
+it("uses a key's next value if a gradual release includes the instance", async () => {
   await client.config.put('d/retries', '3');
   await client.config.put('d/retries/.next', '7', { flags: 10 });
   const [named, unnamed] = await Promise.all([
@@ -64,7 +64,7 @@ it('has the next value of a key if a release reaches its instance', async () => 
   unnamed.close();
 });
 
-it('keeps the last good values, and is not there without any', async () => {
+it('keeps the last valid values, and fails to open without any', async () => {
   await client.config.put('c/retries', 'many');
   await expect(client.config.view({ prefix: 'c/', parse })).rejects.toThrow('retries is "many"');
   await client.config.put('c/retries', '2');
@@ -78,6 +78,6 @@ it('keeps the last good values, and is not there without any', async () => {
   view.close();
 });
 
-it('rejects if its signal ends it before the first values', async () => {
+it('rejects if aborted before the initial values', async () => {
   await expect(client.config.view({ parse, signal: AbortSignal.abort() })).rejects.toMatchObject({ reason: 'CLOSED' });
 });

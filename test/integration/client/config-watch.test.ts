@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 
-it('tells once that there is nothing yet, however often its stream ends', async () => {
-  // Each stream has one answer, and ends.
+it('yields an empty snapshot only once across reconnects', async () => {
+  // Each stream sends one response and ends.
   const member = await FakeMember.start({
     unary: (_method, _request, n) => {
       const kind = v1.ConfigBatchKind.CONFIG_BATCH_KIND_SNAPSHOT;

@@ -18,7 +18,7 @@ function clientOf(servers: string): RollcallClient {
   return client;
 }
 
-it('a service of a registry that cannot be reached says so once calls have waited for long enough', async () => {
+it('reports an unreachable registry after the timeout', async () => {
   const clock = new ManualClock();
   const client = clientOf(await deadAddress());
   const service = new FollowedServices(client, {}, clock).get({ namespace: '', service: 'greeter' });
@@ -33,7 +33,7 @@ it('a service of a registry that cannot be reached says so once calls have waite
   expect(heard).toMatchObject([{ endpoints: [], problem: expect.stringMatching(/greeter.*no connection/) }]);
 });
 
-it('a service is told to its channels if connections are concerned', async () => {
+it('notifies channels only of changes that affect connections', async () => {
   const registry = await RegistryDouble.start();
   closing.push(() => registry.kill());
   const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
@@ -49,7 +49,7 @@ it('a service is told to its channels if connections are concerned', async () =>
   expect(heard.map(({ endpoints }) => endpoints[0]?.port)).toEqual([undefined, 1, 2]);
 });
 
-it('services stay known without a channel, up to a limit', async () => {
+it('caches services without a channel, up to a limit', async () => {
   const registry = await RegistryDouble.start();
   closing.push(() => registry.kill());
   const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());

@@ -47,7 +47,7 @@ export class Greeter {
     });
   }
 
-  /** Takes no new calls; resolves once the others have ended. */
+  /** Accepts no new calls; resolves once the others have ended. */
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.tryShutdown(() => resolve());
@@ -59,7 +59,7 @@ export class Greeter {
   }
 }
 
-/** A client as programs generate them. */
+/** Mimics a generated client. */
 export class GreeterClient extends grpc.Client {
   constructor(target: string, options: grpc.ClientOptions = {}) {
     super(target, grpc.credentials.createInsecure(), options);

@@ -43,7 +43,7 @@ function greeterClient(options: grpc.ClientOptions = {}, target: string = 'rollc
   return client;
 }
 
-/** How many of so many calls each server has answered. */
+/** Makes `count` calls and counts the responses per server. */
 async function answers(client: GreeterClient, count: number): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};
   for (let i = 0; i < count; i++) {
@@ -115,7 +115,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     expect([...load.errors, ...other.errors]).toEqual([]);
   });
 
-  it('calls a service whose name is no name of a host', async () => {
+  it('calls a service whose name is not a valid host name', async () => {
     const registry = await registered(options);
     const { port } = await greeter(registry, 'a');
     const endpoints = [{ protocol: 'grpc', address: '127.0.0.1', port }];
@@ -124,7 +124,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     expect(await greeterClient({}, 'rollcall:///greeter_api').hello()).toBe('a');
   });
 
-  it('lets streams to an instance that left go on, and sends new calls elsewhere', async () => {
+  it('keeps streams to a deregistered instance open, and sends new calls elsewhere', async () => {
     const registry = await registered(options);
     await greeter(registry, 'a');
     const client = greeterClient();
@@ -146,7 +146,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     expect([heard, status.code]).toEqual([['a', 'a'], grpc.status.OK]);
   });
 
-  it('fails at once without an instance and says what to do, and works again when one appears', async () => {
+  it('fails immediately with advice if there is no instance, and recovers when one appears', async () => {
     const registry = await registered(options);
     const client = greeterClient();
     const refusal = {
@@ -168,7 +168,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     expect(await client.hello(patient)).toBe('b');
   });
 
-  it('goes on during an outage of the registry, and follows it afterwards', async () => {
+  it('keeps working during a registry outage, and picks up changes afterwards', async () => {
     const registry = await registered(options);
     const a = await greeter(registry, 'a');
     const client = greeterClient();
@@ -185,7 +185,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     expect([load.errors, a.calls > 0]).toEqual([[], true]);
   });
 
-  it('avoids an instance that fails calls, but not one that answers NOT_FOUND', async () => {
+  it('avoids an instance that fails calls, but not one that returns NOT_FOUND', async () => {
     const registry = await registered(options);
     const [a, b] = (await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
     const load = new Load(greeterClient());
@@ -202,12 +202,12 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
   });
 });
 
-describe('the load that servers report', () => {
+describe('server load reporting', () => {
   const busy = (applicationUtilization: number): Manners => ({
     load: { applicationUtilization, requestsPerSecond: 100 },
   });
 
-  it('shifts calls to those that are less busy, and leaves their share to those that report none', async () => {
+  it('shifts calls to less busy servers, and keeps the share of servers that do not report', async () => {
     const registry = await registered({ policy: 'weighted-round-robin', slowStartMs: 0 });
     await greeter(registry, 'idle', busy(0.2));
     await greeter(registry, 'busy', busy(0.8));
@@ -222,7 +222,7 @@ describe('the load that servers report', () => {
   });
 });
 
-it('sends calls with equal metadata to the same instance if that is wanted', async () => {
+it('sends calls with the same keyFrom metadata to the same instance', async () => {
   const registry = await registered({ keyFrom: 'user-id' });
   for (const id of ['a', 'b', 'c']) await greeter(registry, id);
   const client = greeterClient();
@@ -241,7 +241,7 @@ it('sends calls with equal metadata to the same instance if that is wanted', asy
 });
 
 describe('register', () => {
-  it('takes the module of tested versions only', async () => {
+  it('accepts only tested grpc-js versions', async () => {
     const client = new RollcallClient({ servers: await deadAddress() });
     closing.push(() => client.close());
     const { experimental } = grpc;
@@ -258,7 +258,7 @@ describe('register', () => {
     expect(() => register(grpc, client, { keyFrom: 'user id' })).toThrow(/keyFrom: must be a metadata key/);
   });
 
-  it('refuses targets without a service', async () => {
+  it('rejects targets without a service', async () => {
     await registered();
     const wanted = /must be rollcall:\/\/\/SERVICE or rollcall:\/\/NAMESPACE\/SERVICE/;
     for (const target of [
@@ -272,7 +272,7 @@ describe('register', () => {
     expect(() => greeterClient({}, 'rollcall:///Greeter')).toThrow('is "rollcall:///Greeter"');
   });
 
-  it('keeps the method settings and the balancer of the program', async () => {
+  it("keeps the program's method config and balancer", async () => {
     const registry = await registered();
     const [a] = await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)));
     const retryPolicy = {
@@ -293,7 +293,7 @@ describe('register', () => {
     expect(Object.keys(await answers(loyal, 12))).toHaveLength(1);
   });
 
-  it('needs no exception for the proxy of the environment', async () => {
+  it('bypasses the proxy set in the environment', async () => {
     vi.stubEnv('http_proxy', `http://${await deadAddress()}`);
     const registry = await registered();
     await greeter(registry, 'a');

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { HeldSockets, heldTarget } from '../../../src/client/connection/held-sockets.ts';
 import { Client, credentials } from '@grpc/grpc-js';
 
-it('gives each socket a signal of its own, which ends it with the channel', () => {
+it('gives each socket its own signal, aborted when the channel closes', () => {
   const sockets = new HeldSockets();
   const [one, other] = [sockets.next(), sockets.next()];
   expect(one).not.toBe(other);
@@ -13,7 +13,7 @@ it('gives each socket a signal of its own, which ends it with the channel', () =
   expect(() => sockets.next()).toThrow('closed');
 });
 
-it('reaches the sockets of grpc-js', async () => {
+it('closes the sockets that grpc-js opens', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as { port: number };

@@ -1,4 +1,4 @@
-// Members that are off, or whose process stands still: nothing says so but the time that passes.
+// Members that are powered off or stalled, which only a timeout can detect.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import { endAll, member, snapshot, steps, take } from '../../kit/support/client/
 
 const ports: QuietPort[] = [];
 const clients: RollcallClient[] = [];
-/** Those to the port of the test; other files run in this process as well. */
+/** Only sockets to this test's port; other test files share the process. */
 let sockets: Socket[] = [];
 const onSocket = (message: unknown): void => {
   const { socket } = message as { readonly socket: Socket };
@@ -51,7 +51,7 @@ describe.each(['mute', 'off'] as const)('close() of a client whose member is %s'
     ['a session', async (made: RollcallClient) => void made.openSession()],
     ['a keeper of leases', async (made: RollcallClient) => void made.keepAlive({ leaseIds: [1] })],
     ['a report of one member', (made: RollcallClient, address: string) => made.statusOf(address)],
-  ])('leaves no socket of %s', async (_, use) => {
+  ])('closes the socket of %s', async (_, use) => {
     const address = await quiet(kind);
     const made = client([address]);
     const used = use(made, address).catch(() => undefined);
@@ -65,7 +65,7 @@ describe.each(['mute', 'off'] as const)('close() of a client whose member is %s'
 });
 
 describe('a client whose member was off for a while', () => {
-  it('tries another connection, since the kernel asks less and less often', async () => {
+  it('opens a new connection, since the kernel backs off its connect retries', async () => {
     const address = await quiet('off');
     const made = client([address], { attemptTimeoutMs: clientLimits.connectMsMax + 100 });
     void made.discover({ service: 'web' }).catch(() => undefined);
@@ -74,8 +74,8 @@ describe('a client whose member was off for a while', () => {
   });
 });
 
-describe('a client whose member is away for a while', () => {
-  it.each(['127.0.0.1', 'localhost'])('reaches it at %s by the first call after each return', async (host) => {
+describe('a client whose member restarts', () => {
+  it.each(['127.0.0.1', 'localhost'])('reconnects to %s on the first call after each restart', async (host) => {
     const port = Number((await deadAddress()).split(':')[1]);
     const made = client([`${host}:${port}`], { failFast: true });
     for (let returns = 0; returns < 2; returns++) {
@@ -89,8 +89,8 @@ describe('a client whose member is away for a while', () => {
   });
 });
 
-describe('a watch whose first member says nothing', () => {
-  it.each(['mute', 'off'] as const)('begins on the next one: %s', async (kind) => {
+describe('a watch whose first member is unresponsive', () => {
+  it.each(['mute', 'off'] as const)('starts on the next member: %s', async (kind) => {
     const address = await quiet(kind);
     const good = await member((_, send) => send(snapshot(5, '1')));
     const watch = client([address, good.address]).watch();

@@ -1,4 +1,4 @@
-// Callers with the client library, and the commands, against a real member.
+// Tests routing in the client library and the CLI against a real member.
 import * as grpc from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -56,7 +56,7 @@ const canaries = (picked: readonly { version: string }[]): number =>
 const v1 = { version: 'v1', zone: 'a' };
 
 it.each<ResolverOptions>([{}, { zone: 'a' }, { policy: 'round-robin' }, { policy: 'least-loaded' }, { limit: 2 }])(
-  'a resolver with %j gives the new version its tenth, and repeats its calls at the others',
+  'a resolver with %j sends a tenth of the calls to the new version, and retries on the others',
   async (options) => {
     await add('web', [v1, v1, v1, { version: 'v2', zone: 'b' }]);
     const resolver = await resolverOf('web', options);
@@ -69,7 +69,7 @@ it.each<ResolverOptions>([{}, { zone: 'a' }, { policy: 'round-robin' }, { policy
   },
 );
 
-it('a key keeps its version, also while the share of that grows', async () => {
+it("a hash key stays on its version as that version's share grows", async () => {
   await add('keyed', [v1, v1, { version: 'v2' }]);
   const resolver = await resolverOf('keyed', { policy: 'consistent-hash' });
   const moved = (): number[] =>
@@ -82,7 +82,7 @@ it('a key keeps its version, also while the share of that grows', async () => {
   expect(moved()).toEqual(expect.arrayContaining(first));
 });
 
-it('under a limit, a weight counts once', async () => {
+it('subsetting applies weights only once', async () => {
   await add(
     'large',
     Array.from({ length: 60 }, (_, i) => ({ weight: i % 2 === 0 ? 10 : 1 })),
@@ -97,7 +97,7 @@ it('under a limit, a weight counts once', async () => {
   expect(light / 100_000).toBeLessThan(0.13);
 });
 
-it('rollcall:/// obeys a route that comes while it runs, and loses no call', async () => {
+it('rollcall:/// applies a new route without losing calls', async () => {
   const greeters = await Promise.all(['v1', 'v2'].map((id) => Greeter.start(id, {})));
   await add(
     'greeter',
@@ -124,7 +124,7 @@ it('rollcall:/// obeys a route that comes while it runs, and loses no call', asy
 
 const run = (...args: readonly string[]) => cli(...args, '--server', registry.address);
 
-it('rollcall route says what each version gets, and who may not obey', async () => {
+it("rollcall route shows each version's share, and watchers that may ignore routes", async () => {
   await add('shop', [v1, { version: 'v2' }]);
   await resolverOf('shop', {});
   const watch = client.watch({ service: 'shop' });
@@ -144,7 +144,7 @@ it('rollcall route says what each version gets, and who may not obey', async () 
   expect((await run('route')).stdout).not.toContain('shop');
 });
 
-it('rollcall secure names secrets, shows them and removes them', async () => {
+it('rollcall secure sets, shows and removes secret names', async () => {
   const { stderr } = await run('secure', 'vault', '--trust', 'ca', '--client-certificate', 'own');
   expect(stderr).toContain('without --name, every certificate of ca passes for vault');
   expect((await run('secure')).stdout).toMatch(/vault +trust ca, certificate own +by anonymous/);
@@ -159,6 +159,6 @@ it.each([
   [['route', 'web', 'v2=1', '--remove'], 'shares do not go with --remove'],
   [['route', 'web', 'v2=1', '--review', '2001-01-01'], 'is no time from now'],
   [['secure', 'web', '--name', 'web'], '--trust is missing'],
-])('%j is refused: %s', async (args, why) => {
+])('%j is rejected: %s', async (args, why) => {
   expect((await run(...args)).stderr).toContain(why);
 });

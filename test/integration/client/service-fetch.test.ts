@@ -36,8 +36,8 @@ function brokenStream(): ReadableStream {
   });
 }
 
-describe('a call of a service over HTTP', () => {
-  it('goes to another instance if nothing was sent, whatever the method is', async () => {
+describe('an HTTP request to a service', () => {
+  it('is retried on another instance for any method if nothing was sent', async () => {
     const dead = await closedPort();
     const echo = await serve((request, response) => request.pipe(response));
     const { failed, fetch } = serviceAt(dead, echo);
@@ -56,7 +56,7 @@ describe('a call of a service over HTTP', () => {
     });
   });
 
-  it('is repeated after a break only if it is idempotent', async () => {
+  it('is retried after a broken connection only if it is idempotent', async () => {
     const breaks = await serve((request) => request.socket.destroy());
     const works = await serve((_, response) => response.end('ok'));
     const get = await serviceAt(breaks, works).fetch.call('/', {});
@@ -67,7 +67,7 @@ describe('a call of a service over HTTP', () => {
     expect((await serviceAt(breaks, works).fetch.call('/', keyed)).status).toBe(200);
   });
 
-  it('gets a refusal that comes before the whole body was sent', async () => {
+  it('receives a rejection that arrives before the body is fully sent', async () => {
     const refuses = await serve((_, response) => response.writeHead(401, { connection: 'close' }).end('who?'));
     const { failed, fetch } = serviceAt(refuses);
     for (let i = 0; i < 20; i++) {
@@ -81,13 +81,13 @@ describe('a call of a service over HTTP', () => {
     ['after an unasked 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'],
     ['with the same Content-Length twice', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2\r\n\r\nok'],
     ['with 24 KiB of headers', `HTTP/1.1 200 OK\r\nX-Long: ${'x'.repeat(24_576)}\r\nContent-Length: 2\r\n\r\nok`],
-  ])('gets an answer %s', async (_what, answer) => {
+  ])('accepts a response %s', async (_what, answer) => {
     const port = await serve((request) => request.socket.end(answer));
     const response = await serviceAt(port).fetch.call('/', {});
     expect(await response.text()).toBe('ok');
   });
 
-  it('is repeated after 503, and returns the last answer if no instance does better', async () => {
+  it('is retried after 503, and returns the last response if all instances fail', async () => {
     const busy = (): Promise<number> => serve((_, response) => response.writeHead(503).end('busy'));
     const works = await serve((_, response) => response.end('ok'));
     expect((await serviceAt(await busy(), works).fetch.call('/', {})).status).toBe(200);
@@ -98,14 +98,14 @@ describe('a call of a service over HTTP', () => {
     expect(failed).toEqual(ports.map(String));
   });
 
-  it('returns every other answer as it is', async () => {
+  it('returns any other response unchanged', async () => {
     const fails = await serve((_, response) => response.writeHead(500).end());
     const { failed, fetch } = serviceAt(fails, fails);
     expect((await fetch.call('/', {})).status).toBe(500);
     expect(failed).toEqual([]);
   });
 
-  it('does not repeat a body that was read from a stream', async () => {
+  it('is not retried if its body is a stream', async () => {
     const dead = await closedPort();
     const works = await serve((_, response) => response.end());
     const body = new Blob(['pay']).stream();
@@ -113,16 +113,16 @@ describe('a call of a service over HTTP', () => {
     await expect(serviceAt(dead, works).fetch.call('/', options)).rejects.toThrow('fetch failed');
   });
 
-  it('stops repeating when too many calls fail', async () => {
+  it('is not retried once the retry budget is exhausted', async () => {
     let calls = 0;
     const busy = (): Promise<number> => serve((_, response) => void (calls++, response.writeHead(503).end()));
     const { fetch } = serviceAt(await busy(), await busy());
     for (let i = 0; i < 100; i++) await (await fetch.call('/', {})).text();
-    // Ten that were saved, and one for each five calls.
+    // The initial budget of ten retries, plus one per five calls.
     expect(calls).toBe(100 + 10 + 20);
   });
 
-  it('ends with the signal of its caller, who does not avoid the instance for it', async () => {
+  it('can be aborted without counting against the instance', async () => {
     const abort = new AbortController();
     const silent = await serve(() => abort.abort());
     const { failed, fetch } = serviceAt(silent, silent);
@@ -130,7 +130,7 @@ describe('a call of a service over HTTP', () => {
     expect(failed).toEqual([]);
   });
 
-  it('counts against the instance if its time limit ends it, and then goes nowhere else', async () => {
+  it('counts a timeout against the instance, and is not retried', async () => {
     let calls = 0;
     const silent = await serve(() => void calls++);
     const { failed, fetch } = serviceAt(silent, silent + 1);
@@ -155,13 +155,13 @@ describe('a call of a service over HTTP', () => {
     expect(failed).toEqual([]);
   });
 
-  it('names a port that fetch never calls, if no instance has another one', async () => {
+  it('explains a port that fetch blocks, if no instance has another one', async () => {
     const works = await serve((_, response) => response.end('ok'));
     expect(await (await serviceAt(6000, works).fetch.call('/', { method: 'POST' })).text()).toBe('ok');
     await expect(serviceAt(6000).fetch.call('/', {})).rejects.toThrow('6000 has port 6000, which fetch never calls');
   });
 
-  it('stays at the instance, whatever the path is', async () => {
+  it('cannot be sent to another host through its path', async () => {
     const echo = await serve((request, response) => response.end(request.url));
     const { fetch } = serviceAt(echo);
     expect(await (await fetch.call('//other.test/a?b=c', {})).text()).toBe('//other.test/a?b=c');

@@ -26,7 +26,7 @@ afterEach(endAll);
 interface Resolving {
   readonly web: ServiceResolver;
   readonly clock: ManualClock;
-  /** To the latest watch. */
+  /** Sends a response to the latest watch. */
   readonly send: (response: Response) => void;
   readonly watches: () => number;
   readonly kill: () => void;
@@ -81,7 +81,7 @@ describe('a resolver', () => {
     expect(changes).toBe(2);
   });
 
-  it('has what only a failing check keeps out if nothing else is left', async () => {
+  it('falls back to instances with failing checks if no others are left', async () => {
     const { send, web } = await resolving();
     const failing = { failure: v1.CheckFailure.CHECK_FAILURE_TIMEOUT, failingSinceMs: 1 };
     const down = { status: v1.InstanceStatus.INSTANCE_STATUS_DOWN };
@@ -107,7 +107,7 @@ describe('a resolver', () => {
     expect(await found({ protocol: 'h2' })).toEqual([]);
   });
 
-  it('leaves out instances that have registered no port', async () => {
+  it('skips instances without a port', async () => {
     const { send, web } = await resolving();
     const endpoints = [{ name: 'main', protocol: 'tcp', address: 'b.test', port: 0 }];
     send(withPuts(2, put('a', 1), put('b', 2, { endpoints })));
@@ -115,7 +115,7 @@ describe('a resolver', () => {
     expect(ids(web)).toEqual(['a']);
   });
 
-  it('keeps its instances while no member can be reached, and says how old they are', async () => {
+  it('keeps its instances during an outage, and reports their age', async () => {
     const { clock, kill, send, web } = await resolving();
     send(withPuts(1, put('a', 1)));
     await web.ready();
@@ -134,7 +134,7 @@ describe('a resolver', () => {
     expect(() => web.pick()).toThrow('no instance of web can be called; `rollcall explain web` says why');
   });
 
-  it('goes on with what it knows when the registry refuses its watch, and tries again', async () => {
+  it('keeps its instances and retries when the registry rejects its watch', async () => {
     const failures: string[] = [];
     const { clock, send, watches, web } = await resolving({ onFailed: ({ reason }) => failures.push(reason) });
     send(withPuts(1, put('a', 1)));
@@ -150,7 +150,7 @@ describe('a resolver', () => {
     expect(ids(web)).toEqual(['b']);
   });
 
-  it('calls the same few instances if it is limited', async () => {
+  it('uses a stable subset with a limit', async () => {
     const { send, web } = await resolving({ limit: 2, caller: 'shop' });
     const all = ['a', 'b', 'c', 'd', 'e'];
     send(withPuts(5, ...all.map((id, i) => put(id, i + 1))));
@@ -162,7 +162,7 @@ describe('a resolver', () => {
     expect(ids(web)).toEqual([first, second]);
   });
 
-  it('refuses options that it does not know how to follow', async () => {
+  it('rejects invalid options', async () => {
     const client = new RollcallClient({ servers: '127.0.0.1:1' });
     clients.push(client);
     const refused = (options: object): unknown => {

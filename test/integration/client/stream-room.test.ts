@@ -10,8 +10,8 @@ afterEach(async () => {
   await harness.stop();
 });
 
-describe('more keepers of leases than a connection has streams', () => {
-  it('are all served, and calls beside them', async () => {
+describe('more lease keepers than a connection has streams', () => {
+  it('are all served without blocking other calls', async () => {
     harness = await Harness.start();
     client = new RollcallClient({ servers: `127.0.0.1:${harness.port}`, callTimeoutMs: 5_000 });
     const keepers = grpcLimits.streamsPerConnectionMax + 2;

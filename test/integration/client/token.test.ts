@@ -17,12 +17,12 @@ const header = { revision: 7, member: 'a' };
 let folder: string;
 let tokenFile: string;
 let member: FakeMember;
-/** What callers have sent as `authorization`, in order. */
+/** The `authorization` headers received, in order. */
 let sent: (string | undefined)[];
-/** The tokens that the member takes. */
+/** The tokens that the member accepts. */
 let accepted: string[];
 let refusal: BareStatus;
-/** Called before the member judges a caller. */
+/** Called before the member authenticates a caller. */
 let onCaller: () => void;
 const clients: RollcallClient[] = [];
 
@@ -78,14 +78,14 @@ function failureOf(options: ClientOptions): unknown {
   }
 }
 
-/** As Kubernetes does it: readers see the old file or the new one. */
+/** Replaces the file atomically, as Kubernetes does. */
 function renew(token: string): void {
   writeFileSync(`${tokenFile}.new`, token);
   renameSync(`${tokenFile}.new`, tokenFile);
 }
 
-describe('the token of a client', () => {
-  it.each(['token', 'tokenFile'])('goes with each call and stream, from the option %s', async (option) => {
+describe('a client token', () => {
+  it.each(['token', 'tokenFile'])('from the option %s is sent with each call and stream', async (option) => {
     const client = clientWith(option === 'token' ? { token: old } : { tokenFile });
     await client.listServices();
     await client.statusOf(member.address);
@@ -96,7 +96,7 @@ describe('the token of a client', () => {
     expect(sent).toEqual(Array.from({ length: 5 }, () => `Bearer ${old}`));
   });
 
-  it('is not there without an option', async () => {
+  it('is not sent by default', async () => {
     await expect(clientWith({}).listServices()).rejects.toMatchObject({ reason: 'UNAUTHENTICATED' });
     expect(sent).toEqual([undefined]);
   });
@@ -107,13 +107,13 @@ describe('the token of a client', () => {
     [`${old} `, 'space'],
     [`${old}\n${old}`, 'line break'],
     [`${old}ü`, 'another character'],
-  ])('is refused at the start if it cannot be one: %j', (token, problem) => {
+  ])('is rejected by the constructor if malformed: %j', (token, problem) => {
     const error = failureOf({ token });
     expect(error).toMatchObject({ reason: 'INVALID_FIELD', field: 'token', message: expect.stringContaining(problem) });
     expect(inspect(error)).not.toContain(old);
   });
 
-  it('is refused at the start in a file that is missing or holds no token, or beside such a file', () => {
+  it('is rejected by the constructor if its file is missing or invalid, or both options are set', () => {
     const field = 'tokenFile';
     expect(failureOf({ token: old, tokenFile })).toMatchObject({ field, message: expect.stringContaining('together') });
     writeFileSync(tokenFile, `${old}\r\n\n${old}`);
@@ -134,7 +134,7 @@ describe('the token of a client', () => {
   });
 });
 
-describe('a token goes', () => {
+describe('a token is sent', () => {
   it.each(['127.0.0.1:7400', '127.8.9.1:7400', '[::1]:7400', 'localhost:7400'])('in plaintext to %s', (address) => {
     expect(() => checkTokenIsSafe(address, undefined)).not.toThrow();
   });
@@ -149,7 +149,7 @@ describe('a token goes', () => {
     },
   );
 
-  it('nowhere if one of the servers must not get it', async () => {
+  it('to no server if any of them is unsafe', async () => {
     // This is ::1 in a form that the check does not know: if the check failed, nothing would leave this machine.
     const other = `[0:0:0:0:0:0:0:1]:${member.port}`;
     const servers = [member.address, other];
@@ -160,8 +160,8 @@ describe('a token goes', () => {
   });
 });
 
-describe('a renewed file', () => {
-  it('counts from the next call on, and the last token while there is none', async () => {
+describe('a rotated token file', () => {
+  it('takes effect on the next call; the last token is used while the file is missing', async () => {
     accepted = [old, fresh];
     const client = clientWith({ tokenFile });
     await client.listServices();
@@ -177,7 +177,7 @@ describe('a renewed file', () => {
   });
 
   it.each(['UNAUTHENTICATED', 'PERMISSION_DENIED'] as const)(
-    'lets a call that ended with %s be tried once more',
+    'causes one retry of a call that failed with %s',
     async (code) => {
       refusal = { code: status[code], details: 'no' };
       accepted = [fresh];
@@ -188,7 +188,7 @@ describe('a renewed file', () => {
       onCaller = () => renew(fresh);
       await client.listServices();
       expect(sent.slice(1)).toEqual([`Bearer ${old}`, `Bearer ${fresh}`]);
-      // However often it is renewed.
+      // Only one retry, however often the token is rotated.
       accepted = [];
       onCaller = () => renew(`${fresh}${sent.length}`);
       await expect(client.listServices()).rejects.toMatchObject(denied);
@@ -196,7 +196,7 @@ describe('a renewed file', () => {
     },
   );
 
-  it('lets a watch and a session go on after their member has ended them', async () => {
+  it('lets a watch and a session resume after the member ends their streams', async () => {
     const client = clientWith({ tokenFile });
     const watch = client.watch();
     await watch.next();
@@ -212,7 +212,7 @@ describe('a renewed file', () => {
     expect((await watch.next()).value?.to).toBe(5);
   });
 
-  it('lets a watch go on whose stream was refused with the old token', async () => {
+  it('lets a watch resume after its old token was rejected', async () => {
     accepted = [fresh];
     onCaller = () => renew(fresh);
     expect((await clientWith({ tokenFile }).watch().next()).value?.to).toBe(5);

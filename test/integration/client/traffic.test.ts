@@ -27,8 +27,8 @@ const { CHECK_FAILURE_TIMEOUT, CHECK_FAILURE_UNSPECIFIED } = v1.CheckFailure;
 const drainMessage = { selector: { zone: 'z' }, reason: 'power', identity: 'token:ops', timeMs: 5, expiresMs: 9 };
 const drain = { selector: { zone: 'z' }, reason: 'power', identity: 'token:ops', timeMs: 5, expiresMs: 9 };
 
-describe('the calls about callable instances', () => {
-  it('resolve sends the whole question, and returns where to call', async () => {
+describe('traffic methods', () => {
+  it('resolve sends the whole query and returns the endpoints', async () => {
     const found = { id: 'web-1', address: '::1', port: 80, protocol: 'http', name: 'main', weight: 100 };
     const { client, member } = await clientOf(() =>
       v1.ResolveResponse.encode({ header, endpoints: [found], degraded: true, known: true, registered: 3 }),
@@ -65,7 +65,7 @@ describe('the calls about callable instances', () => {
     ]);
   });
 
-  it('explain says of an instance what decides whether it is called', async () => {
+  it('explain reports why an instance is or is not callable', async () => {
     const { client } = await clientOf(() => {
       const checks = [
         { member: 'b', ageMs: 100, failure: CHECK_FAILURE_TIMEOUT },
@@ -86,13 +86,13 @@ describe('the calls about callable instances', () => {
     ]);
   });
 
-  it('explain fails if a member sends pages without an end', async () => {
+  it('explain fails on endless pagination', async () => {
     const { client } = await clientOf(() => v1.ExplainResponse.encode({ header, known: true, more: true }));
     await expect(client.explain('web')).rejects.toMatchObject({ reason: 'BAD_ANSWER' });
   });
 
   it.each([{ id: 'web-1' }, { version: '1.4.0' }, { zone: 'z' }, { all: true } as const])(
-    'drain and undrain take %j',
+    'drain and undrain accept %j',
     async (selector) => {
       const { client, member } = await clientOf((method) =>
         method === 'drain'
@@ -108,7 +108,7 @@ describe('the calls about callable instances', () => {
     },
   );
 
-  it('listWatchers names who is behind, and members that do not answer', async () => {
+  it('listWatchers returns lagging watchers and unresponsive members', async () => {
     const watcher = { member: 'b', identity: 'anonymous', origin: '10.0.0.1:5000', acknowledgedRevision: 3 };
     const { client, member } = await clientOf(() =>
       v1.ListWatchersResponse.encode({ header, watchers: [watcher], silentMembers: ['c'] }),
@@ -119,7 +119,7 @@ describe('the calls about callable instances', () => {
     expect(request).toMatchObject({ namespace: 'default', service: 'web', behindRevision: 7 });
   });
 
-  it('reportHealth names the instance, and returns when to report again', async () => {
+  it('reportHealth sends the instance key and returns the TTL', async () => {
     const { client, member } = await clientOf(() => v1.ReportHealthResponse.encode({ ttlMs: 30_000 }));
     expect(await client.reportHealth({ service: 'web', id: 'a', failing: true })).toEqual({ ttlMs: 30_000 });
     const request = v1.ReportHealthRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0));
@@ -136,7 +136,7 @@ describe('the calls about callable instances', () => {
     ['selector.all', (client) => client.undrain('web', { selector: { all: false } as never })],
     ['ttl_ms', (client) => client.drain('web', { selector: { all: true }, ttlMs: -1 })],
     ['id', (client) => client.reportHealth({ service: 'web' } as never)],
-  ])('refuse a wrong %s before they send anything', async (field, call) => {
+  ])('reject an invalid %s before sending', async (field, call) => {
     const { client, member } = await clientOf(undefined);
     const error: unknown = await call(client).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(ClientError);
@@ -155,7 +155,7 @@ describe('an instance', () => {
     { kind: 'http', method: 'POST', headers: [{ name: 'X-Token', value: 'a' }], body: '{}', tls: true, tlsName: 'b' },
   ];
 
-  it.each(checks)('is registered with the check %j, and read with the same', async (check) => {
+  it.each(checks)('round-trips with the check %j', async (check) => {
     const { client, member } = await clientOf((method, request) => {
       if (method === 'register') return v1.RegisterResponse.encode({ header });
       const spec = v1.RegisterRequest.decode(member.seen[0]?.request ?? request).instance ?? null;
@@ -167,7 +167,7 @@ describe('an instance', () => {
     expect((await client.discover({ service: 'web' })).instances).toMatchObject([given]);
   });
 
-  it('names the wrong field of a check', async () => {
+  it('is rejected with the name of its invalid check field', async () => {
     const { client } = await clientOf(undefined);
     const registered = (check: object) => {
       const instance = { service: 'web', endpoints, check: check as HealthCheck };
@@ -182,7 +182,7 @@ describe('an instance', () => {
     await expect(registered({ kind: 'tcp', fall: 0.5 })).rejects.toMatchObject({ field: 'instance.check.fall' });
   });
 
-  it('keeps no check of a newer version when it is sent back', async () => {
+  it('drops a check of an unknown kind when sent back', async () => {
     const { client, member } = await clientOf((method) => {
       if (method === 'update') return v1.UpdateResponse.encode({ header });
       return v1.DiscoverResponse.encode({ header, instances: [{ spec: { check: { kind: 99 as never } } }] });
@@ -223,7 +223,7 @@ describe('an instance', () => {
   });
 });
 
-it('a filter asks for callable instances, alone or as an exception', async () => {
+it('a filter can select or exclude callable instances', async () => {
   const { client, member } = await clientOf(() => v1.DiscoverResponse.encode({ header }));
   await client.discover({ service: 'web', filter: { callable: true, except: [{ callable: true }] } });
   const request = v1.DiscoverRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0));

@@ -22,7 +22,7 @@ import {
 afterEach(endAll);
 
 describe('a watch', () => {
-  it('gives the snapshot and each change, and keeps the set as of what was delivered', async () => {
+  it('yields the snapshot and each change, and keeps the set as of the last delivered batch', async () => {
     const a = await member((_, send) => {
       send(snapshot(5, '1', '2'));
       send(delta(5, 7, gone('1', 6), put('3', 7)));
@@ -35,7 +35,7 @@ describe('a watch', () => {
     expect([watch.revision, held(watch)]).toEqual([7, ['web/2', 'web/3']]);
   });
 
-  it('goes on behind the last whole batch on another member when its own is killed', async () => {
+  it('resumes after the last complete batch on another member when its own is killed', async () => {
     const resumed: Create[] = [];
     const a = await member((_, send) => {
       send(snapshot(5, '1'));
@@ -54,7 +54,7 @@ describe('a watch', () => {
     expect(interruptions.map(({ reason }) => reason)).toEqual(['BROKEN']);
   });
 
-  it('replaces what it holds on a reset', async () => {
+  it('replaces its instances on a reset', async () => {
     const a = await member((_, send) => send(snapshot(5, '1', '2')));
     const b = await member((_, send) => send({ ...snapshot(50, '2', '9'), kind: K.WATCH_BATCH_KIND_RESET }));
     const watch = client(a.address, b.address).watch();
@@ -64,7 +64,7 @@ describe('a watch', () => {
     expect(held(watch)).toEqual(['web/2', 'web/9']);
   });
 
-  it('takes what another cluster holds in place of what it had, and goes on there', async () => {
+  it('resets and continues when the cluster is replaced', async () => {
     const [before, after] = ['a'.repeat(32), 'b'.repeat(32)];
     const asked: Create[] = [];
     const acks: [number, number][] = [];
@@ -93,7 +93,7 @@ describe('a watch', () => {
     await next;
   });
 
-  it('takes no change of another cluster for one of its own', async () => {
+  it('does not apply a delta from another cluster', async () => {
     const [own, other] = ['a'.repeat(32), 'b'.repeat(32)];
     const a = await member((_, send) => {
       send({ ...snapshot(5, '1'), header: { clusterId: own } });
@@ -113,7 +113,7 @@ describe('a watch', () => {
     ['a snapshot from before', { ...snapshot(4, 'x'), kind: K.WATCH_BATCH_KIND_RESET }],
     ['an unknown kind of batch', { ...snapshot(6, 'x'), kind: 99 }],
     ['an unknown kind of event', delta(5, 6, { kind: 9 as rollcall.v1.WatchEventKind, revision: 6 })],
-  ])('leaves a member that sends %s, and loses nothing', async (_, bad) => {
+  ])('fails over without loss if a member sends %s', async (_, bad) => {
     const a = await member((create, send) => {
       if ((create.resumeRevision ?? 0) === 0) send(snapshot(5, '1'));
       send(bad as Response);
@@ -124,7 +124,7 @@ describe('a watch', () => {
     expect(held(watch)).toEqual(['web/1', 'web/2']);
   });
 
-  it('asks another member where this one is behind or does not serve', async () => {
+  it('fails over if the member is behind or not serving', async () => {
     const a = await member((_, send) =>
       send({ kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'MEMBER_BEHIND', errorMessage: 'not yet' }),
     );
@@ -132,7 +132,7 @@ describe('a watch', () => {
     expect(steps(await take(client(a.address, b.address).watch(), 1))).toEqual(['snapshot 0-5']);
   });
 
-  it('asks the same member again where there is no other, and the other watches do not notice', async () => {
+  it('retries on the only member without affecting other watches', async () => {
     let refusals = 0;
     const a = await member((create, send) => {
       if (create.service === 'late' && refusals++ === 0) {
@@ -146,7 +146,7 @@ describe('a watch', () => {
     expect([a.streams, refusals]).toEqual([1, 2]);
   });
 
-  it('fails with what cannot be mended, and the other watches go on', async () => {
+  it('fails on a non-retryable error while other watches continue', async () => {
     const a = await member((create, send) => {
       if (create.service === 'bad')
         send({ kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'HISTORY_CHANGED', errorMessage: 'gone' });
@@ -159,7 +159,7 @@ describe('a watch', () => {
     await take(c.watch({ service: 'good' }), 1);
   });
 
-  it('tells a stream that was refused as a whole to those that got nothing yet', async () => {
+  it('reports a stream rejection only to watches that have no batch yet', async () => {
     const a = await member((create, send, stream) => {
       if (create.service !== 'bad') send(snapshot(5, '1'));
       else members[0]?.endStreams({ reason: 'INVALID_FIELD', field: 'create.service' });
@@ -184,7 +184,7 @@ describe('a watch', () => {
     await until(() => a.openStreams === 0, 'the stream ends');
   });
 
-  it('hides progress from readers that did not ask, with no gap between their batches', async () => {
+  it('hides unrequested progress batches without leaving a revision gap', async () => {
     const progress = (from: number, to: number): Response => ({
       kind: K.WATCH_BATCH_KIND_PROGRESS,
       fromRevision: from,
@@ -201,7 +201,7 @@ describe('a watch', () => {
     expect(steps(asked)).toEqual(['snapshot 0-5', 'progress 5-8', 'delta 8-9']);
   });
 
-  it('stands where the last mark of progress says, but never behind what its reader was not given', async () => {
+  it('advances its revision on progress, but never past undelivered batches', async () => {
     const mark = (fromRevision: number, toRevision: number): Response => ({
       kind: K.WATCH_BATCH_KIND_PROGRESS,
       fromRevision,
@@ -218,7 +218,7 @@ describe('a watch', () => {
     const c = client(a.address);
     const watch = c.watch({ service: 'web' });
     await take(watch, 1);
-    // On the same stream, and asked for behind all that: the mark is there before it.
+    // This later watch shares the stream, so the progress batch arrives before its snapshot.
     await take(c.watch({ service: 'other' }), 1);
     expect(watch.revision).toBe(5);
     await take(watch, 1);
@@ -227,7 +227,7 @@ describe('a watch', () => {
     await until(() => watch.revision === 9, 'the mark');
   });
 
-  it('tells the cluster with the revision, also where a mark alone has told them', async () => {
+  it('updates the cluster id with the revision, even from a progress batch', async () => {
     const clusterId = 'a'.repeat(32);
     const mark = { kind: K.WATCH_BATCH_KIND_PROGRESS, fromRevision: 5, toRevision: 9, header: { clusterId } };
     const a = await member((_, send) => send(mark));
@@ -236,19 +236,22 @@ describe('a watch', () => {
     expect(watch.clusterId).toBe(clusterId);
   });
 
-  it.each([15_001, Number.MAX_SAFE_INTEGER])('leaves a member that has heard no leader for %d ms', async (ageMs) => {
-    const a = await member((_, send) => {
-      send(snapshot(5, '1'));
-      send({ kind: K.WATCH_BATCH_KIND_PROGRESS, fromRevision: 5, toRevision: 5, header: { ageMs } });
-    });
-    const b = await member((create, send) => send(delta(create.resumeRevision ?? 0, 9, put('2', 9))));
-    const trouble: string[] = [];
-    const watch = client(a.address, b.address).watch({ onInterrupted: ({ message }) => trouble.push(message) });
-    expect(steps(await take(watch, 2))).toEqual(['snapshot 0-5', 'delta 5-9']);
-    expect(trouble).toEqual([`${a.address} has not heard a leader for over 15000 ms`]);
-  });
+  it.each([15_001, Number.MAX_SAFE_INTEGER])(
+    'fails over from a member without leader contact for %d ms',
+    async (ageMs) => {
+      const a = await member((_, send) => {
+        send(snapshot(5, '1'));
+        send({ kind: K.WATCH_BATCH_KIND_PROGRESS, fromRevision: 5, toRevision: 5, header: { ageMs } });
+      });
+      const b = await member((create, send) => send(delta(create.resumeRevision ?? 0, 9, put('2', 9))));
+      const trouble: string[] = [];
+      const watch = client(a.address, b.address).watch({ onInterrupted: ({ message }) => trouble.push(message) });
+      expect(steps(await take(watch, 2))).toEqual(['snapshot 0-5', 'delta 5-9']);
+      expect(trouble).toEqual([`${a.address} has not heard a leader for over 15000 ms`]);
+    },
+  );
 
-  it('ends for its reader when it or the client is closed, and all share one stream until then', async () => {
+  it('shares one stream with other watches, and ends when it or the client is closed', async () => {
     const creates: Create[] = [];
     const a = await member((_, send) => send(snapshot(5)), creates);
     const c = client(a.address);
@@ -264,7 +267,7 @@ describe('a watch', () => {
     await until(() => a.openStreams === 0, 'the stream ends');
   });
 
-  it('refuses what would end the stream of all, and more than 1,000 watches', async () => {
+  it('rejects options that would end the shared stream, and more than 1,000 watches', async () => {
     const a = await member(() => undefined);
     const c = client(a.address);
     expect(() => c.watch({ service: 'A B' })).toThrow(/service: is "A B"/);
@@ -285,7 +288,7 @@ describe('a watch', () => {
     expect((await first).done).toBe(true);
   });
 
-  it('asks for what its filter and prefix say, and tells what leaves the filter', async () => {
+  it('sends its filter and prefix, and reports instances that stop matching', async () => {
     const creates: Create[] = [];
     const a = await member((_, send) => {
       send(snapshot(5, '1', '2'));
@@ -329,7 +332,7 @@ describe('a watch', () => {
     expect(held(watch)).toEqual([]);
   });
 
-  it('refuses a filter that would end the stream of all, and tells what a member refuses to its watch', async () => {
+  it("validates filters locally, and reports a member's rejection to the affected watch", async () => {
     const a = await member((create, send) => {
       if (create.filter === undefined || create.filter === null) {
         if (create.service === 'good') send(snapshot(5, '1'));

@@ -65,7 +65,7 @@ const told = (changes: readonly SetChange[]): string[] =>
   changes.map((change) => `${change.kind} ${(change.kind === 'put' ? change.instance : change.before).id}`);
 
 describe('a watched set', () => {
-  it('tells all that is there in another cluster, also where its revisions are those of before', async () => {
+  it('reports changes from a replacement cluster, even with identical revisions', async () => {
     const { changes, send } = await watching({ service: 'web' });
     const of = (clusterId: string, zone: string): Response => {
       const meta = { incarnation: 4, modifyRevision: 4 };
@@ -80,7 +80,7 @@ describe('a watched set', () => {
     expect(changes.map(told)).toEqual([['put 1', 'put 2'], ['put 2']]);
   });
 
-  it('is ready with the first snapshot, follows each batch, and tells what differs', async () => {
+  it('is ready after the first snapshot, and reports the differences of each batch', async () => {
     const { set, changes, send } = await watching({ service: 'web' });
     expect([set.instances.size, set.ageMs, set.revision]).toEqual([0, undefined, 0]);
     send({ kind: K.WATCH_BATCH_KIND_SNAPSHOT, toRevision: 5, events: [put('1', 4), put('2', 5)] });
@@ -94,7 +94,7 @@ describe('a watched set', () => {
     });
     await until(() => set.revision === 7, 'the delta');
     expect([[...set.instances.keys()], set.get({ service: 'web', id: '1' })]).toEqual([['web/2'], undefined]);
-    // Each instance once, and what the reader never saw is not told.
+    // Each instance is reported once, and removals of unseen instances not at all.
     const events = [put('3', 9), goes(E.WATCH_EVENT_KIND_DELETE, '2', 9), goes(E.WATCH_EVENT_KIND_DELETE, 'never', 9)];
     send({ kind: K.WATCH_BATCH_KIND_DELTA, fromRevision: 7, toRevision: 9, coalesced: true, events });
     await until(() => set.revision === 9, 'the coalesced delta');
@@ -104,7 +104,7 @@ describe('a watched set', () => {
     expect(changes[1]?.[1]).toMatchObject({ before: { incarnation: 5 }, instance: { incarnation: 7 } });
   });
 
-  it('says how old it is, by what members say and since they said it', async () => {
+  it('reports its age as the response age plus the elapsed time', async () => {
     const { set, clock, send } = await watching();
     send({ kind: K.WATCH_BATCH_KIND_SNAPSHOT, toRevision: 5, header: { ageMs: 30 } });
     await set.ready();
@@ -116,7 +116,7 @@ describe('a watched set', () => {
     expect(set.ageMs).toBe(7);
   });
 
-  it('stays as it is when it is closed, or where the watch cannot go on', async () => {
+  it('keeps its instances after close or a watch failure', async () => {
     const failures: string[] = [];
     const { set, send } = await watching({ onFailed: ({ reason }) => failures.push(reason) });
     send({ kind: K.WATCH_BATCH_KIND_SNAPSHOT, toRevision: 5, events: [put('1', 5)] });
@@ -159,7 +159,7 @@ describe('the changes of a set', () => {
     events: fc.array(event, { maxLength: 6 }),
   });
 
-  it('lead from each set to the next, name each instance once, and only what differs', () => {
+  it('transform each set into the next, listing only changed instances, once each', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const set = new Map<string, Instance>();
@@ -168,7 +168,7 @@ describe('the changes of a set', () => {
         let revision = 0;
         for (const { kind, events } of steps) {
           const before = new Map(set);
-          // A reset tells again what has not changed.
+          // A reset repeats unchanged instances.
           const kept = kind === 'reset' ? [...before.values()].filter((_, i) => i % 2 === 0) : [];
           const same: WatchEvent[] = kept.map((each) => ({
             kind: 'put',

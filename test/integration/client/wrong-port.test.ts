@@ -1,4 +1,4 @@
-// Ports of a member that are not the one for clients.
+// Clients that connect to a member's non-client ports.
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
@@ -43,7 +43,7 @@ async function peerPort(): Promise<string> {
   return a.address;
 }
 
-/** The same of an earlier version, which says nothing of itself. */
+/** The peer port of an older version, which does not identify itself. */
 async function earlierPeerPort(): Promise<string> {
   const server = new Server();
   ends.push(() => server.forceShutdown());
@@ -62,7 +62,7 @@ async function httpPort(): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** As that of a member without TLS. */
+/** Closes the connection, like a member without TLS. */
 async function endingPort(): Promise<string> {
   const server = createTcpServer((socket) => socket.end());
   ends.push(() => server.close());
@@ -81,8 +81,8 @@ function clientWith(options: ClientOptions): RollcallClient {
 }
 
 describe.each([
-  ['for the members among each other', peerPort, /clients connect to 127\.0\.0\.1:7410/],
-  ['of that kind on an earlier version', earlierPeerPort, /this is not the client port of a member.*listen\.client/],
+  ['for peers', peerPort, /clients connect to 127\.0\.0\.1:7410/],
+  ['for peers on an older version', earlierPeerPort, /this is not the client port of a member.*listen\.client/],
   ['for HTTP', httpPort, /this is not a gRPC port.*listen\.client/],
 ])('a port %s', (_, start, explanation) => {
   it('is explained without waiting for a timeout', async () => {
@@ -95,12 +95,12 @@ describe.each([
     expect((error as ClientError).message).toContain(address);
   });
 
-  it('is passed over where a member follows', async () => {
+  it('is skipped if the next address is a member', async () => {
     const made = client(await start(), good.address);
     expect((await made.listServices()).header.revision).toBe(7);
   });
 
-  it('is passed over by a watch and by a session', async () => {
+  it('is skipped by watches and sessions', async () => {
     const address = await start();
     expect((await client(address, good.address).watch().next()).value?.to).toBe(5);
     const live = new Promise<void>((resolve, reject) => {
@@ -116,7 +116,7 @@ describe('a client with TLS', () => {
     ['for gRPC without TLS', () => Promise.resolve(good.address), /this port does not use TLS, and this client does/],
     ['that ends the connection', endingPort, /perhaps this port does not use TLS/],
     ['for HTTP', httpPort, /this port does not use TLS, and this client does/],
-  ])('explains a port %s, also if nothing listens at the next address', async (_, start, explanation) => {
+  ])('explains a port %s, even if nothing listens at the next address', async (_, start, explanation) => {
     const { certificate } = await newAuthority('test', Date.now());
     const servers = [await start(), await deadAddress()];
     const made = clientWith({ servers, tls: { ca: certificate } });

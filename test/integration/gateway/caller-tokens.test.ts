@@ -11,7 +11,7 @@ const settings = { anonymous: false, callers: { shop: { tokenFile, callsPerSecon
 
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it('a replaced token counts within seconds, and two may be in force meanwhile', async () => {
+it('a rotated token takes effect within seconds, and two can be valid during rotation', async () => {
   writeFileSync(tokenFile, 'old\n');
   const clock = new ManualClock();
   const refused: unknown[] = [];
@@ -40,7 +40,7 @@ it('a replaced token counts within seconds, and two may be in force meanwhile', 
   files.close();
 });
 
-it('an empty file of a token keeps the gateway from starting', async () => {
+it('an empty token file prevents the gateway from starting', async () => {
   writeFileSync(tokenFile, '\n');
   const opened = openCallers(settings, { clock: new ManualClock(), onRefused: () => undefined });
   await expect(opened).rejects.toThrow('holds no token');

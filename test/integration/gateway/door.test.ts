@@ -58,8 +58,8 @@ function socketTo({ port }: TestGateway): Socket {
   return socket;
 }
 
-describe('the port of a gateway', () => {
-  it('speaks HTTP/2 to callers that begin with it, and passes calls on over HTTP/1.1', async () => {
+describe('the gateway port', () => {
+  it('accepts HTTP/2 with prior knowledge, and forwards over HTTP/1.1', async () => {
     const { port } = await gatewayWith();
     const session = speakHttp2(`http://127.0.0.1:${port}`);
     expect(await callOverHttp2(session, {})).toMatchObject({
@@ -75,7 +75,7 @@ describe('the port of a gateway', () => {
     expect((await fetch(`http://127.0.0.1:${port}/greeter/`)).status).toBe(200);
   });
 
-  it('tells callers over HTTP/2 to send the body that they hold back', async () => {
+  it('sends 100 Continue over HTTP/2', async () => {
     const { port } = await gatewayWith();
     const session = speakHttp2(`http://127.0.0.1:${port}`);
     closing.push(() => session.destroy());
@@ -85,14 +85,14 @@ describe('the port of a gateway', () => {
     expect(await text(call)).toBe('a body');
   });
 
-  it('passes grpc-web on as any other call, also over HTTP/2', async () => {
+  it('forwards grpc-web as plain HTTP, even over HTTP/2', async () => {
     const { port } = await gatewayWith();
     const session = speakHttp2(`http://127.0.0.1:${port}`);
     const headers = { ':method': 'POST', 'content-type': 'application/grpc-web+proto' };
     expect(await callOverHttp2(session, headers, 'a frame')).toMatchObject({ body: 'a frame' });
   });
 
-  it('speaks both over TLS, and uses renewed files without a restart', async () => {
+  it('serves both protocols over TLS, and reloads renewed certificates', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'rollcall-gateway-'));
     closing.push(() => rmSync(folder, { recursive: true }));
     const nowMs = Date.now();
@@ -130,7 +130,7 @@ describe('the port of a gateway', () => {
     expect([plain.status, await plain.text()]).toEqual([400, expect.stringContaining('use https://')]);
   });
 
-  it('closes connections that say nothing, and those whose caller does not answer any more', async () => {
+  it('closes silent and unresponsive connections', async () => {
     const clock = new ManualClock();
     const gateway = await gatewayWith({ clock });
     const silent = socketTo(gateway);
@@ -151,7 +151,7 @@ describe('the port of a gateway', () => {
     expect((await callOverHttp2(alive, {})).headers[':status']).toBe(200);
   });
 
-  it('takes so many connections and no more', async () => {
+  it('limits the number of connections', async () => {
     const gateway = await gatewayWith();
     expect(gateway.server.maxConnections).toBe(gatewayBounds.connectionsMax);
     gateway.server.maxConnections = 1;

@@ -44,18 +44,18 @@ const order = {
   cardNumber: '1',
 };
 
-describe('JSON for a gRPC service', () => {
-  it.each([['v1'], ['v1alpha']])('is the canonical one, by server reflection %s', async (version) => {
+describe('JSON to gRPC transcoding', () => {
+  it.each([['v1'], ['v1alpha']])('uses canonical JSON with server reflection %s', async (version) => {
     const { post, service } = await shop([version]);
     const response = await post('shop.v1.Orders/Echo', order, { 'x-own': '1', authorization: 'Bearer own' });
     expect([response.status, await response.json()]).toEqual([200, order]);
     expect(service.last.getMap()).toMatchObject({ 'x-own': '1', authorization: 'Bearer own' });
-    // As it is written in the proto file, and as a number.
+    // Also accepts the proto field name and a numeric value.
     const other = await post('shop.v1.Orders/Echo', '{"order_id": 9007199254740993}');
     expect(await other.json()).toEqual({ orderId: order.orderId });
   });
 
-  it('reaches a service without server reflection by its proto files', async () => {
+  it('uses proto files for a service without server reflection', async () => {
     const service = await ShopService.start([]);
     const folder = writeProto();
     mkdirSync(join(folder, 'v1'));
@@ -75,7 +75,7 @@ describe('JSON for a gRPC service', () => {
     expect([response.status, await response.json()]).toEqual([200, order]);
   });
 
-  it('is refused with what is wrong in it', async () => {
+  it('rejects an invalid body with the reason', async () => {
     const { post } = await shop();
     const mistakes: Readonly<Record<string, string>> = {
       'shop.common.Colour': '{"colour": "COLOUR_PINK"}',
@@ -90,7 +90,7 @@ describe('JSON for a gRPC service', () => {
     }
   });
 
-  it('has status, message and details of a failure as problem details', async () => {
+  it("returns a failure's status, message and details as problem details", async () => {
     const { gateway, post } = await shop();
     const response = await post('shop.v1.Orders/Fail', {});
     expect(response.headers.get('content-type')).toBe('application/problem+json');
@@ -109,7 +109,7 @@ describe('JSON for a gRPC service', () => {
     await expect.poll(() => gateway.reports).toMatchObject([{ service: 'greeter', status: 400, problem: 'zu früh' }]);
   });
 
-  it('comes in lines from a stream, which breaks off if the call fails', async () => {
+  it('streams JSON Lines, and aborts the response if the call fails', async () => {
     const { post } = await shop();
     const response = await post('shop.v1.Orders/List', { to: 2 });
     expect([response.headers.get('content-type'), await response.text()]).toEqual([
@@ -128,7 +128,7 @@ describe('JSON for a gRPC service', () => {
     );
   });
 
-  it('is refused with the next step where it cannot work', async () => {
+  it('rejects unsupported requests with advice', async () => {
     const { gateway, post } = await shop(undefined, 300);
     const refusal = async (response: Response): Promise<unknown[]> => [
       response.status,
@@ -161,7 +161,7 @@ describe('JSON for a gRPC service', () => {
     ]);
   });
 
-  it('needs server reflection once, and again after the instances have changed', async () => {
+  it('caches reflection results until the instances change', async () => {
     const { gateway, post, service } = await shop();
     await post('shop.v1.Orders/Echo', {});
     const { reflected } = service;

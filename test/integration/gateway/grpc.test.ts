@@ -37,7 +37,7 @@ function clientOf(gateway: TestGateway, options?: grpc.ClientOptions): ChattyCli
 }
 
 describe('a gRPC call through the gateway', () => {
-  it('reaches the service that the authority or the metadata names, without what is for the gateway', async () => {
+  it('is routed by authority or metadata, with gateway headers removed', async () => {
     const instance = await service();
     const gateway = await gatewayTo([instance]);
     expect(String(await clientOf(gateway).call('echo', Buffer.from('hello')))).toBe('hello');
@@ -55,7 +55,7 @@ describe('a gRPC call through the gateway', () => {
     expect(gateway.greeter.calls).toBe(0);
   });
 
-  it('brings back status, message and details', async () => {
+  it('returns the status, message and details', async () => {
     const client = clientOf(await gatewayTo([await service()]));
     const error = (await client.call('fail').catch((reason: unknown) => reason)) as grpc.ServiceError;
     expect([error.code, error.details]).toEqual([failure.code, failure.message]);
@@ -74,7 +74,7 @@ describe('a gRPC call through the gateway', () => {
     expect((await status).code).toBe(grpc.status.OK);
   });
 
-  it('is cancelled at the instance when its caller gives up, by deadline or by itself', async () => {
+  it("is cancelled upstream on the caller's deadline or cancellation", async () => {
     const instance = await service();
     // The gateway's own limit must not be what ends the calls.
     const gateway = await gatewayTo([instance], { timeoutMs: 600_000 });
@@ -91,7 +91,7 @@ describe('a gRPC call through the gateway', () => {
   });
 });
 
-/** An instance that speaks HTTP/2 in its own way. */
+/** An instance with a scripted HTTP/2 handler. */
 async function rawInstance(
   onStream: (stream: ServerHttp2Stream, socket: Socket | undefined) => void,
 ): Promise<{ readonly port: number }> {
@@ -109,10 +109,10 @@ async function rawInstance(
   return server.address() as AddressInfo;
 }
 
-describe('a gRPC call goes to another instance', () => {
+describe('a gRPC call', () => {
   const message = Buffer.alloc(20_000, 'x');
 
-  it('if there is no connection, or if the first one refuses it after it was sent', async () => {
+  it('is retried on another instance if connecting fails or the stream is refused', async () => {
     const gone = await rawInstance(() => undefined);
     closing.pop()?.();
     const refuses = await rawInstance((stream) => {
@@ -123,7 +123,7 @@ describe('a gRPC call goes to another instance', () => {
     expect(gateway.greeter.failed).toEqual([`${gone.port}`, `${refuses.port}`]);
   });
 
-  it('not if the first one may have read it', async () => {
+  it('is not retried if the instance may have read it', async () => {
     const breaks = await rawInstance((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR));
     const other = await service();
     const client = clientOf(await gatewayTo([breaks, other]));
@@ -136,7 +136,7 @@ describe('a gRPC call goes to another instance', () => {
     expect(other.seen).toEqual([]);
   });
 
-  it('while an instance drains: no call is lost', async () => {
+  it('is not lost while an instance drains', async () => {
     const [first, second] = [await service(), await service()];
     const client = clientOf(await gatewayTo([first, second]));
     let isDrained = false;
@@ -153,7 +153,7 @@ describe('a gRPC call goes to another instance', () => {
   });
 });
 
-/** Resolves with the number once it stands still. */
+/** Resolves to the value once it stops changing. */
 async function settled(value: () => number): Promise<number> {
   let last = -1;
   const isStill = (): boolean => last === (last = value()) && last > 0;
@@ -161,7 +161,7 @@ async function settled(value: () => number): Promise<number> {
   return last;
 }
 
-describe('callers of the gateway', () => {
+describe('the gateway', () => {
   const readers = 20;
   /** Windows and buffers of one call. */
   const heldBytesMax = 512 * 1024;
@@ -175,7 +175,7 @@ describe('callers of the gateway', () => {
     );
   }
 
-  it('that read nothing cost little memory', async () => {
+  it('buffers little for callers that do not read', async () => {
     const instance = await service();
     const gateway = await gatewayTo([instance]);
     for (const call of rawCalls(gateway, '/test.Chatty/Flood')) call.end(Buffer.alloc(5));
@@ -184,7 +184,7 @@ describe('callers of the gateway', () => {
     expect(await clientOf(gateway).call('echo', text)).toEqual(text);
   });
 
-  it('that send more than an instance reads have to wait', async () => {
+  it('applies backpressure if the instance does not read', async () => {
     const gateway = await gatewayTo([await rawInstance(() => undefined)]);
     let taken = 0;
     for (const call of rawCalls(gateway, '/test.Chatty/Chat')) {
@@ -199,7 +199,7 @@ describe('callers of the gateway', () => {
     expect(await settled(() => taken)).toBeLessThan(readers * heldBytesMax);
   });
 
-  it('may send headers up to a size', async () => {
+  it('limits the header size', async () => {
     const client = clientOf(await gatewayTo([await service()]));
     const withHeader = (bytes: number): Promise<Buffer> =>
       client.call('echo', Buffer.from('x'), { 'x-large': 'x'.repeat(bytes) });
@@ -209,7 +209,7 @@ describe('callers of the gateway', () => {
     });
   });
 
-  it('may have so many calls on one connection; others wait', async () => {
+  it('limits concurrent calls per connection, so that others wait', async () => {
     const instance = await service();
     const client = clientOf(await gatewayTo([instance]));
     await client.call('echo');
@@ -224,8 +224,8 @@ describe('callers of the gateway', () => {
   });
 });
 
-describe('the gateway tells gRPC callers', () => {
-  it('that an instance fails, and its log which one does not speak gRPC', async () => {
+describe('gateway errors over gRPC', () => {
+  it('return UNAVAILABLE and log the instance that does not speak gRPC', async () => {
     const server = createHttp1Server().listen(0, '127.0.0.1');
     closing.push(() => server.close());
     await once(server, 'listening');
@@ -235,7 +235,7 @@ describe('the gateway tells gRPC callers', () => {
     await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection was lost`);
   });
 
-  it('why it refuses a call', async () => {
+  it('explain why a call is rejected', async () => {
     const gateway = await gatewayTo([await service()], { anonymous: false, callsPerSecond: 1 });
     const refusal = (metadata: Record<string, string>): Promise<unknown> =>
       clientOf(gateway)

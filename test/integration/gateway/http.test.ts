@@ -83,7 +83,7 @@ const echo: RequestListener = (request, response) => {
 };
 
 describe('a call through the gateway', () => {
-  it('reaches an instance with its headers, but not those of the connection or the token', async () => {
+  it('keeps its headers, except hop-by-hop headers and the token', async () => {
     const { reports, url } = await gatewayTo(await serve(echo));
     const headers = { 'rollcall-token': 'secret', authorization: 'Bearer of-the-service', 'x-own': '1' };
     const answer = (await (await fetch(`${url}/web/a%20b?c=d`, { headers })).json()) as { headers: object };
@@ -99,7 +99,7 @@ describe('a call through the gateway', () => {
     expect(reports).toMatchObject([{ service: 'web', caller: 'shop', method: 'GET', path: '/web/a%20b', status: 200 }]);
   });
 
-  it('drops what Connection names', async () => {
+  it('drops the headers listed in Connection', async () => {
     const { port } = await gatewayTo(await serve(echo));
     const headers = { connection: 'close, X-Secret', 'x-secret': '1', te: 'trailers' };
     const [answer] = (await once(send({ port, path: '/web/', headers }).end(), 'response')) as [IncomingMessage];
@@ -120,7 +120,7 @@ describe('a call through the gateway', () => {
     await once(answer.resume(), 'end');
   });
 
-  it('leaves the connection to the next call if the instance has answered before the end of the body', async () => {
+  it('keeps the connection reusable after an early response', async () => {
     const { port } = await gatewayTo(await serve((_, response) => response.writeHead(413).end('too much')));
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     for (const ending of ['first', 'second']) {
@@ -136,7 +136,7 @@ describe('a call through the gateway', () => {
     agent.destroy();
   });
 
-  it('ends at the instance when its caller leaves', async () => {
+  it('is aborted upstream when the caller disconnects', async () => {
     let leave: () => void = () => undefined;
     const left = new Promise<void>((resolve) => (leave = resolve));
     const { url, web } = await gatewayTo(
@@ -150,7 +150,7 @@ describe('a call through the gateway', () => {
     expect(web.failed).toEqual([]);
   });
 
-  it('goes to another instance with its body if there was no connection', async () => {
+  it('is retried with its body on another instance if connecting fails', async () => {
     const dead = await closedPort();
     const { url, web } = await gatewayTo(dead, await serve((request, response) => request.pipe(response)));
     const response = await fetch(`${url}/web/`, { method: 'POST', body: 'x'.repeat(200_000) });
@@ -158,7 +158,7 @@ describe('a call through the gateway', () => {
     expect(web.failed).toEqual([`${dead}`]);
   });
 
-  it('is repeated after a break only if it is idempotent', async () => {
+  it('is retried after a broken connection only if it is idempotent', async () => {
     const breaks = await serve((request) => request.socket.destroy());
     const works = await serve((_, response) => response.end('ok'));
     const { url } = await gatewayTo(breaks, works);
@@ -167,7 +167,7 @@ describe('a call through the gateway', () => {
     expect([post.status, post.headers.get('content-type')]).toEqual([502, 'application/problem+json']);
   });
 
-  it('does not reach an instance whose certificate is of an unknown authority', async () => {
+  it("fails if the instance's certificate is from an unknown CA", async () => {
     const nowMs = Date.now();
     const names = { name: 'web', uri: 'rollcall://client/web', hosts: ['127.0.0.1'], nowMs };
     const { certificate, key } = await issue(await newAuthority('Nobody knows it', nowMs), names);
@@ -178,7 +178,7 @@ describe('a call through the gateway', () => {
     expect([answer.status, await answer.text()]).toEqual([502, expect.stringMatching(/certificate/)]);
   });
 
-  it('reads no more of a refusal than it needs to repeat the call elsewhere', async () => {
+  it('discards the rest of an error response when it is retried', async () => {
     let gone: Promise<unknown> | undefined;
     const endless = await serve((request, response) => {
       gone = once(request.socket, 'close');
@@ -192,7 +192,7 @@ describe('a call through the gateway', () => {
     await gone;
   });
 
-  it('is repeated at the same instance if that has just closed an idle connection', async () => {
+  it('is retried on the same instance if an idle connection was just closed', async () => {
     let isFirst = true;
     const { url, web } = await gatewayTo(
       await serve((request, response) => {
@@ -207,7 +207,7 @@ describe('a call through the gateway', () => {
     expect(web.failed).toEqual([]);
   });
 
-  it('waits only once for an instance that does not answer on a connection that it has used before', async () => {
+  it('times out only once on a reused connection', async () => {
     let calls = 0;
     const port = await serve((_, response) => {
       if (++calls === 1) response.end('ok');
@@ -219,7 +219,7 @@ describe('a call through the gateway', () => {
     gateway.stop();
   });
 
-  it('is cut off, not ended, if the instance breaks off its answer', async () => {
+  it("is aborted if the instance's response is truncated", async () => {
     const { url } = await gatewayTo(
       await serve((_, response) => response.write('half', () => response.socket?.destroy())),
     );
@@ -227,7 +227,7 @@ describe('a call through the gateway', () => {
   });
 });
 
-describe('the gateway refuses', () => {
+describe('the gateway rejects', () => {
   async function refusal(
     path: string,
     headers: Record<string, string> = {},
@@ -238,7 +238,7 @@ describe('the gateway refuses', () => {
     return { status: response.status, detail };
   }
 
-  it('services that it does not list, and its own calls', async () => {
+  it('unconfigured services and request loops', async () => {
     expect(await refusal('/shop/')).toMatchObject({
       status: 404,
       detail: expect.stringContaining('does not serve shop'),
@@ -261,8 +261,8 @@ describe('the gateway refuses', () => {
   });
 });
 
-describe('a connection through the gateway', () => {
-  it('speaks another protocol until either side ends', async () => {
+describe('an upgrade request', () => {
+  it('is tunnelled until either side closes', async () => {
     const instance = createServer().on('upgrade', (request, socket) => {
       socket.write(`HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n${request.url}`);
       socket.pipe(socket);
@@ -282,7 +282,7 @@ describe('a connection through the gateway', () => {
     expect(web.calls).toBe(0);
   });
 
-  it('gets the refusal of an instance that speaks no other protocol', async () => {
+  it('receives the response of an instance that declines the upgrade', async () => {
     const { port } = await gatewayTo(await serve((_, response) => response.writeHead(403).end('no')));
     const headers = { connection: 'Upgrade', upgrade: 'echo' };
     const [answer] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];

@@ -36,7 +36,7 @@ describe('an instance behind a proxy and the gateway', () => {
     return (await (await fetch(`http://127.0.0.1:${port}/greeter/`, { headers })).json()) as object;
   }
 
-  it('learns from a trusted one which address the caller has asked for', async () => {
+  it('receives the external URL from a trusted proxy', async () => {
     const expected = { 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.test' };
     expect(await seen(outside, { trustedProxies })).toMatchObject({
       ...expected,
@@ -46,7 +46,7 @@ describe('an instance behind a proxy and the gateway', () => {
     expect(await seen({ forwarded }, { trustedProxies })).toMatchObject(expected);
   });
 
-  it('learns nothing from any other caller', async () => {
+  it('receives no forwarding headers from untrusted callers', async () => {
     const { port } = await gatewayTo(createServer(echo));
     const answer = await fetch(`http://127.0.0.1:${port}/greeter/`, {
       headers: { ...outside, forwarded: 'proto=https' },
@@ -59,18 +59,18 @@ describe('an instance behind a proxy and the gateway', () => {
   });
 });
 
-describe('a redirect of an instance', () => {
+describe("an instance's redirect", () => {
   it.each([
     ['/login?next=%2F', '/greeter/login?next=%2F'],
     ['/', '/greeter/'],
     ['http://INSTANCE/login#top', '/greeter/login#top'],
-    // Programs that know X-Forwarded-Prefix, and ways to other services.
+    // Programs that know X-Forwarded-Prefix, and redirects to other services.
     ['/greeter/login', '/greeter/login'],
     ['/service/greeter/login', '/service/greeter/login'],
     ['login', 'login'],
     ['//other.test/login', '//other.test/login'],
     ['https://other.test/login', 'https://other.test/login'],
-  ])('to %s leads to %s', async (location, expected) => {
+  ])('to %s becomes %s', async (location, expected) => {
     const server = createServer((request, response) => {
       response.writeHead(302, { location: location.replace('INSTANCE', request.headers.host ?? '') }).end();
     });
@@ -84,10 +84,10 @@ describe('a redirect of an instance', () => {
   });
 });
 
-describe('a page of an allowed origin', () => {
+describe('an allowed CORS origin', () => {
   const origin = 'https://shop.test';
 
-  it('may ask without a token whether it may call, and read the answers', async () => {
+  it('can send a preflight without a token, and read responses', async () => {
     const server = createServer((_, response) => response.writeHead(200, { vary: 'Accept' }).end('ok'));
     const { port } = await gatewayTo(server, { allowedOrigins: [origin], anonymous: false });
     const url = `http://127.0.0.1:${port}/greeter/`;
@@ -111,8 +111,8 @@ describe('a page of an allowed origin', () => {
   });
 });
 
-describe('a service with a host of its own', () => {
-  it('gets that as Host, and is asked for a certificate of that name', async () => {
+describe('a service with a configured host', () => {
+  it('receives it as the Host header and TLS server name', async () => {
     const plain = await gatewayTo(createServer(echo), { host: 'greeter.test' });
     const answer = await fetch(`http://127.0.0.1:${plain.port}/greeter/`);
     expect(await answer.json()).toMatchObject({ host: 'greeter.test' });
@@ -128,14 +128,14 @@ describe('a service with a host of its own', () => {
 });
 
 describe('callers of the gateway', () => {
-  it('may take it for their proxy, and send the whole address', async () => {
+  it('can send an absolute URL, as to a forward proxy', async () => {
     const { port } = await gatewayTo(createServer((request, response) => response.end(request.url)));
     const path = `http://127.0.0.1:${port}/greeter/a?b`;
     const [answer] = (await once(send({ port, path }).end(), 'response')) as [IncomingMessage];
     expect(await text(answer)).toBe('/a?b');
   });
 
-  it('learn how to identify themselves', async () => {
+  it('receive an authentication challenge', async () => {
     const { port } = await gatewayTo(createServer(), { anonymous: false });
     const { headers, status } = await fetch(`http://127.0.0.1:${port}/greeter/`);
     expect([status, headers.get('www-authenticate')]).toEqual([401, 'Rollcall-Token']);
@@ -144,7 +144,7 @@ describe('callers of the gateway', () => {
     expect(await text(socket)).toMatch(/^HTTP\/1.1 401 [^]*www-authenticate: Rollcall-Token\r\n/);
   });
 
-  it('who look for its health or metrics learn where they are', async () => {
+  it('are pointed to the metrics address for health and metrics', async () => {
     const { port } = await gatewayTo(createServer());
     const answer = await fetch(`http://127.0.0.1:${port}/healthz`);
     expect([answer.status, await answer.text()]).toEqual([404, expect.stringContaining('`metrics`')]);

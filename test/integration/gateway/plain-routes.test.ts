@@ -91,7 +91,7 @@ const detail = async (asked: Promise<Answer>): Promise<unknown> => {
 };
 
 describe('POST /register', () => {
-  it('needs name, address and version, and answers how long the instance lives', async () => {
+  it('registers by name, address and version, and returns the TTL', async () => {
     const fields = { name: 'web', address: '127.0.0.1:8080', version: '1.0.0' };
     expect(await register(fields)).toEqual({
       status: 201,
@@ -101,7 +101,7 @@ describe('POST /register', () => {
     expect(instances).toMatchObject([{ version: '1.0.0', endpoints: [{ protocol: 'http', port: 8080 }] }]);
   });
 
-  it('keeps the instance by its repetition, and watchers hear nothing', async () => {
+  it('renews the instance when repeated, without notifying watchers', async () => {
     const fields = { name: 'kept', address: '8081', version: '2', zone: 'a', 'meta.role': 'primary' };
     await register(fields);
     const { header, instances } = await client.discover({ service: 'kept' });
@@ -110,7 +110,7 @@ describe('POST /register', () => {
     expect([later.header.revision, later.instances]).toEqual([header.revision, instances]);
   });
 
-  it('registers again what has changed or expired', async () => {
+  it('registers a changed or expired instance again', async () => {
     const fields = { name: 'kept', address: '8082' };
     await register(fields);
     expect((await register({ ...fields, ttl: '1m' })).status).toBe(201);
@@ -119,7 +119,7 @@ describe('POST /register', () => {
     expect((await register({ ...fields, ttl: '1m', tag: 'blue' })).status).toBe(201);
   });
 
-  it('takes JSON, also if it is called a form', async () => {
+  it('accepts JSON, even with a form content type', async () => {
     const fields = {
       name: 'web',
       id: 'json',
@@ -155,11 +155,11 @@ describe('POST /register', () => {
     ['a bad time to live', { name: 'web', address: '80', ttl: '30' }, /^400 ttl: is "30"; write a time from 1s to 24h/],
     ['a bad weight', { name: 'web', address: '80', weight: '-1' }, /^400 weight: is "-1"; write a number/],
     ['what the registry refuses', { name: 'web', address: '80', protocol: 'a b' }, /^400 protocol: /],
-  ])('refuses %s', async (_what, fields: Record<string, string>, message) => {
+  ])('rejects %s', async (_what, fields: Record<string, string>, message) => {
     expect(await detail(register(fields))).toMatch(message);
   });
 
-  it('refuses text that is not in UTF-8', async () => {
+  it('rejects invalid UTF-8', async () => {
     const send = (body: Buffer | string) => detail(ask('/register', { method: 'POST', body }));
     const form = 'name=web&address=80&meta.owner=';
     expect(await send(Buffer.from(`${form}José`, 'latin1'))).toBe('400 the body is not in UTF-8');
@@ -167,7 +167,7 @@ describe('POST /register', () => {
     expect(await detail(ask('/query?name=web&version=%E9'))).toBe('400 %E9 is not valid UTF-8');
   });
 
-  it('sends others to no loopback address for a caller behind a proxy', async () => {
+  it('rejects a loopback address from a caller behind a proxy', async () => {
     const headers = { 'x-forwarded-for': '10.0.0.7' };
     const behind = (address: string) =>
       detail(ask('/register', { method: 'POST', headers, body: new URLSearchParams({ name: 'web', address }) }));
@@ -205,7 +205,7 @@ describe('GET /query', () => {
     await client.setStatus({ service: 'asked', id: 'c', status: 'draining' });
   });
 
-  it('lists what can be called', async () => {
+  it('lists callable instances', async () => {
     await expect.poll(() => ids('')).toEqual(['a', 'b']);
     expect((await ask('/query?name=asked&version=^1.2')).json).toEqual([
       {
@@ -227,11 +227,11 @@ describe('GET /query', () => {
     ['&zone=x&tag=blue&meta.role=r', ['a']],
     ['&tag=blue&tag=red', []],
     ['&zone=x&zone=y', ['a']],
-  ])('takes the conditions %s', async (conditions, expected) => {
+  ])('filters by %s', async (conditions, expected) => {
     expect(await ids(conditions)).toEqual(expected);
   });
 
-  it('says with all=true why an instance is not called', async () => {
+  it('explains uncallable instances with all=true', async () => {
     await expect.poll(() => ids('')).toEqual(['a', 'b']);
     expect((await ask('/query?name=asked&all=true')).json).toMatchObject([
       { id: 'a', callable: true },
@@ -246,13 +246,13 @@ describe('GET /query', () => {
     ['zone=', /^400 zone: is empty/],
     ['protocol=a&protocol=b', /^400 protocol: is given 2 times/],
     ['role=r', /^400 "role" is unknown here; valid names are name, version, protocol, zone, tag, meta.KEY, all$/],
-  ])('refuses %s', async (conditions, message) => {
+  ])('rejects %s', async (conditions, message) => {
     expect(await detail(ask(`/query?name=asked&${conditions}`))).toMatch(message);
   });
 });
 
 describe('/invoke', () => {
-  it('gives the answer of one instance as it is', async () => {
+  it("returns one instance's response unchanged", async () => {
     const port = await serve((request, response) => {
       response.writeHead(418, { 'x-own': request.url });
       request.pipe(response);
@@ -280,7 +280,7 @@ describe('/invoke', () => {
 });
 
 describe('/dispatch', () => {
-  it('takes answers that repeat their length, as other calls do', async () => {
+  it('accepts responses with a duplicate Content-Length', async () => {
     const port = await serve((_, response) => {
       response.socket?.end('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok');
     });
@@ -289,7 +289,7 @@ describe('/dispatch', () => {
     expect(json).toEqual([{ id: `127.0.0.1:${port}`, status: 200, body: 'ok' }]);
   });
 
-  it('calls every instance, and tells failures beside the answers', async () => {
+  it('calls every instance, and reports failures alongside responses', async () => {
     const answers: Record<string, RequestListener> = {
       a: (request, response) => {
         response.setHeader('content-type', 'application/json');
@@ -316,7 +316,7 @@ describe('/dispatch', () => {
     ]);
   });
 
-  it('ends its calls when the caller leaves', async () => {
+  it('aborts its requests when the caller disconnects', async () => {
     let leave: () => void = () => undefined;
     const left = new Promise<void>((resolve) => (leave = resolve));
     const abort = new AbortController();
@@ -329,7 +329,7 @@ describe('/dispatch', () => {
     await left;
   });
 
-  it('refuses a body that is too large', async () => {
+  it('rejects an oversized body', async () => {
     const large = { method: 'POST', body: Buffer.alloc(1024 * 1024 + 1) };
     expect(await detail(ask('/dispatch?name=sent', large))).toMatch(/^413 the body has more than 1048576 bytes/);
   });
@@ -354,7 +354,7 @@ it('/aggregate merges objects by their key, and lists conflicts and failures', a
   expect(await detail(ask('/aggregate?name=merged'))).toMatch(/^400 key: is missing/);
 });
 
-it('/aggregate tells ids apart that have more digits than a number of JavaScript', async () => {
+it('/aggregate distinguishes ids beyond the precision of a JavaScript number', async () => {
   const port = await serve((_, response) => response.end('[{"id":12345678901234567890},{"id":12345678901234567891}]'));
   await register({ name: 'long', address: `${port}` });
   const text = await (await fetch(`${url}/aggregate?name=long&key=id`)).text();
@@ -385,7 +385,7 @@ describe('calls to all instances of a gRPC service', () => {
     for (const shop of shops) shop.kill();
   });
 
-  it('answer with JSON, and with the status where they fail', async () => {
+  it('return JSON, or the status on failure', async () => {
     const order = { orderId: '9007199254740993', cardNumber: '1' };
     expect(await post('/dispatch?name=shop', 'Echo', order)).toEqual({
       status: 200,
@@ -420,7 +420,7 @@ describe('calls to all instances of a gRPC service', () => {
     });
   });
 
-  it('have the limits of other such calls', async () => {
+  it('have the same limits as HTTP dispatches', async () => {
     const error = async (route: string, method: string, to: number): Promise<unknown> => {
       const { json } = await post(route, method, { to });
       return (json as readonly { error: string }[])[0]?.error;
@@ -433,7 +433,7 @@ describe('calls to all instances of a gRPC service', () => {
     expect(await error('/dispatch?name=slow', 'Hang', 0)).toBe('no answer within 300 ms');
   });
 
-  it('tell which instance cannot be reached', async () => {
+  it('report unreachable instances', async () => {
     const port = await serve(() => undefined);
     await new Promise((resolve) => servers.pop()?.close(resolve));
     await register({ name: 'shop', id: 'gone', address: `${port}`, protocol: 'grpc' });
@@ -443,7 +443,7 @@ describe('calls to all instances of a gRPC service', () => {
       { id: 'gone', error: expect.stringMatching(/^the call to \w+ has failed \(ECONNREFUSED\)[^.]+$/) },
     ]);
     await ask('/register?name=shop&id=gone', { method: 'DELETE' });
-    // Nobody has said yet which messages this service takes.
+    // This service's message types are not known yet.
     await register({ name: 'down', id: 'gone', address: `${port}`, protocol: 'grpc' });
     expect(await post('/dispatch?name=down', 'Echo', {})).toEqual({
       status: 200,
@@ -451,7 +451,7 @@ describe('calls to all instances of a gRPC service', () => {
     });
   });
 
-  it('are refused at once if no instance could take them', async () => {
+  it('are rejected immediately if the request is invalid', async () => {
     for (const route of ['/invoke?name=shop', '/dispatch?name=shop', '/aggregate?name=shop&key=id']) {
       expect(await detail(post(route, 'Echo', { orderID: 1 }))).toMatch(/^400 the body is not a valid shop.*"orderID"/);
       expect(await detail(post(route, 'Gone', {}))).toBe('404 shop.v1.Orders has no method Gone');

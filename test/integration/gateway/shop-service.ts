@@ -39,7 +39,7 @@ interface Line {
   readonly item_name: string;
 }
 
-/** How a service of grpc-js is written, with proto files and server reflection. */
+/** A typical grpc-js service, with proto files and server reflection. */
 export class ShopService {
   readonly #server = new grpc.Server();
   port = 0;

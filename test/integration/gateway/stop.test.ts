@@ -10,7 +10,7 @@ afterEach(async () => {
   for (const close of closing.splice(0).reverse()) await close();
 });
 
-it('a gateway with open streams ends when their time is over, and has reported them', async () => {
+it('a stopping gateway closes and reports open streams after the grace period', async () => {
   const instance = createServer((_, response) => response.write('first')).listen(0, '127.0.0.1');
   instance.on('upgrade', (_request, socket) => {
     socket.on('error', () => undefined).write('HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n');

@@ -1,4 +1,4 @@
-// What callers and collector learn about a call through the gateway.
+// The trace data that callers and the collector receive from the gateway.
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -58,7 +58,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it('lets only a caller with a token decide that a call is recorded', async () => {
+it('honours the sampling decision only of callers with a token', async () => {
   const [stranger, known] = [traceOf('a'), traceOf('b')];
   const sent = async (headers: Record<string, string>) =>
     (await fetch(`${whole.url}/web/users/7?key=hidden`, { headers })).text();
@@ -70,7 +70,7 @@ it('lets only a caller with a token decide that a call is recorded', async () =>
   expect(JSON.stringify(collector.spans)).not.toMatch(new RegExp(`${stranger.id}|users|hidden|secret`));
 });
 
-it('tells instance and reason to a caller with a token, and the trace id to others', async () => {
+it('returns the instance and reason to callers with a token, and the trace id to others', async () => {
   const reason = `instance dead-1 of dead at 127.0.0.1:${closed}: nothing listens at its port (ECONNREFUSED); compare`;
   const problemWith = async (headers: Record<string, string>) =>
     (await (await fetch(`${whole.url}/dead/`, { headers })).json()) as { detail: string; traceId: string };

@@ -17,7 +17,7 @@ class Reader extends EventEmitter {
   }
 }
 
-it('Answers that callers do not read take a bounded amount of memory, for a bounded time', () => {
+it('limits the memory and lifetime of unread responses', () => {
   const clock = new ManualClock();
   const unread = new UnreadAnswers(clock);
   const add = (bytes: number): Reader => {

@@ -52,7 +52,7 @@ async function answerTo(call: ClientRequest): Promise<unknown[]> {
 }
 
 describe('an upload through the gateway', () => {
-  it('has all the time that its caller needs, and then the instance has its own', async () => {
+  it('starts the response timeout only after the body is sent', async () => {
     const callClock = new ManualClock();
     let arrived = '';
     const instance = createHttpServer((request, response) => {
@@ -81,12 +81,12 @@ describe('an upload through the gateway', () => {
     expect(gateway.greeter.failed).toHaveLength(1);
   });
 
-  it('ends with 504 if the instance reads no further', async () => {
+  it('fails with 504 if the instance stops reading', async () => {
     const gateway = await gatewayTo(answersAtOnce('', false), { timeoutMs: 300 });
     expect(await answerTo(upload(gateway).end(Buffer.alloc(20_000_000)))).toEqual([504, expect.anything()]);
   });
 
-  it('does not count against the instance if its caller leaves in the middle', async () => {
+  it('does not count against the instance if the caller disconnects', async () => {
     const instance = createHttpServer();
     const gateway = await gatewayTo(instance);
     const call = upload(gateway);
@@ -98,7 +98,7 @@ describe('an upload through the gateway', () => {
     await expect.poll(() => gateway.reports).toMatchObject([{ status: 499 }]);
   });
 
-  it('does not count against the instance if its caller leaves in the middle, also over HTTP/2', async () => {
+  it('does not count against the instance if an HTTP/2 caller disconnects', async () => {
     const instance = createHttpServer();
     const gateway = await gatewayTo(instance);
     const session = speakHttp2(`http://127.0.0.1:${gateway.port}`).on('error', () => undefined);
@@ -111,7 +111,7 @@ describe('an upload through the gateway', () => {
     await expect.poll(() => gateway.reports).toMatchObject([{ status: 499 }]);
   });
 
-  it('gets the refusal that the instance sends before it closes the connection', async () => {
+  it('receives a rejection that the instance sends before closing', async () => {
     const refusal = 'HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 8\r\n\r\ntoo much';
     const gateway = await gatewayTo(answersAtOnce(refusal, true));
     for (let i = 0; i < 10; i++) {
@@ -120,7 +120,7 @@ describe('an upload through the gateway', () => {
     expect(gateway.greeter.failed).toEqual([]);
   });
 
-  it('gets an early refusal also if only the caller wants to close the connection', async () => {
+  it('receives an early rejection even if only the caller sent Connection: close', async () => {
     const instance = createHttpServer((request, response) => {
       response.writeHead(401).end('who?');
       request.resume();
@@ -129,23 +129,23 @@ describe('an upload through the gateway', () => {
     const socket = connect(port, '127.0.0.1').pause();
     closing.push(() => socket.destroy());
     socket.write('POST /greeter/ HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 10000000\r\n\r\n');
-    // The caller reads no answer before it has sent everything.
+    // The caller reads no response before it has sent everything.
     for (let i = 0; i < 10; i++) await new Promise((resolve) => socket.write(Buffer.alloc(1_000_000), resolve));
     expect(await text(socket)).toMatch(/^HTTP\/1.1 401 [^]*who\?/);
   });
 
-  it('gets a refusal of the gateway, and need not be sent to its end', async () => {
+  it('receives a gateway rejection before it is complete', async () => {
     const gateway = await gatewayTo(createHttpServer());
     const socket = connect(gateway.port, '127.0.0.1').pause();
     closing.push(() => socket.destroy());
     socket.write('POST /greeter/ HTTP/1.1\r\nHost: a\r\nRollcall-Token: guessed\r\nContent-Length: 1000000000\r\n\r\n');
-    // The caller reads no answer before it has sent so much.
+    // The caller sends this much before it reads the response.
     for (let i = 0; i < 10; i++) await new Promise((resolve) => socket.write(Buffer.alloc(1_000_000), resolve));
     expect(await text(socket)).toMatch(/^HTTP\/1.1 401 [^]*connection: close[^]*does not know the token/);
   });
 });
 
-describe('an answer through the gateway', () => {
+describe('a response through the gateway', () => {
   it.each([
     ['after an unasked 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'],
     ['with the same Content-Length twice', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2\r\n\r\nok'],
@@ -167,7 +167,7 @@ describe('an answer through the gateway', () => {
     expect(gateway.greeter.failed).toEqual([]);
   });
 
-  it('keeps a body that looks like the beginning of an answer', async () => {
+  it('preserves a body that looks like a response head', async () => {
     const body = 'HTTP/1.1 100 Continue\r\n\r\nand more';
     let end: () => void = () => undefined;
     const instance = createHttpServer((_, response) => {
@@ -180,7 +180,7 @@ describe('an answer through the gateway', () => {
     expect(await text(answer)).toBe(body);
   });
 
-  it('has its trailers', async () => {
+  it('keeps its trailers', async () => {
     const instance = createHttpServer((_, response) => {
       response.write('body');
       response.addTrailers({ 'x-checksum': '1' });
@@ -192,7 +192,7 @@ describe('an answer through the gateway', () => {
     expect(answer.trailers).toEqual({ 'x-checksum': '1' });
   });
 
-  it('is refused if its lengths differ', async () => {
+  it('is rejected if its Content-Length headers conflict', async () => {
     const gateway = await gatewayTo(
       answersAtOnce('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok', false),
     );
@@ -200,8 +200,8 @@ describe('an answer through the gateway', () => {
   });
 });
 
-describe('a call that offers another version of HTTP', () => {
-  it.each(['/greeter/x', '/register'])('is answered as usual by %s, with its method and body', async (path) => {
+describe('a request that offers an HTTP version upgrade', () => {
+  it.each(['/greeter/x', '/register'])('is handled normally by %s, with its method and body', async (path) => {
     const instance = createHttpServer((request, response) => {
       response.setHeader('x-method', request.method ?? '');
       request.pipe(response);
@@ -219,8 +219,8 @@ describe('a call that offers another version of HTTP', () => {
   });
 });
 
-describe('a change of the protocol', () => {
-  it('keeps the method and body of its call', async () => {
+describe('a protocol upgrade', () => {
+  it('keeps the request method and body', async () => {
     const instance = createHttpServer().on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.write('HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n');
       socket.write(`${request.method} `);

@@ -14,7 +14,7 @@ function original(id: string, address = '10.0.0.1', status: Original['status'] =
   return { id, status, zone: 'a', endpoints: [{ name: 'main', protocol: 'http', address, port: 8_080 }] };
 }
 
-/** Keeps objects as a server of Kubernetes does, by `KIND/NAME`. */
+/** A fake Kubernetes API server that stores objects by `KIND/NAME`. */
 async function cluster(services: Readonly<Record<string, object>> = {}) {
   const objects = new Map<string, Stored>();
   let version = 0;
@@ -57,7 +57,7 @@ it('creates a Service without a selector, changes its slices, and reads back wha
   expect([...objects.keys()]).toEqual(['services/web']);
 });
 
-it('names its port as the Service does, and clears only Services of its own', async () => {
+it("uses the Service's port name, and deletes only its own Services", async () => {
   const { copyOf, objects, target } = await cluster({ web: { ports: [{ name: 'public' }] } });
   const copies = [copyOf('web', original('1')), copyOf('db', original('1'))];
   await target.write(copies, signal);
@@ -67,7 +67,7 @@ it('names its port as the Service does, and clears only Services of its own', as
   expect([...objects.keys()]).toEqual(['services/web']);
 });
 
-it('only reads a Service with a selector, also one that is new', async () => {
+it('never writes to a Service with a selector, even a new one', async () => {
   const { copyOf, objects, put, target } = await cluster({ web: { selector: { app: 'web' } } });
   const refusal = { reason: expect.stringContaining('has a selector') };
   expect(copyOf('web', original('1'))).toMatchObject(refusal);
@@ -76,7 +76,7 @@ it('only reads a Service with a selector, also one that is new', async () => {
   expect([...objects.keys()]).toEqual(['services/web', 'services/db']);
 });
 
-it('leaves out what Kubernetes cannot have, and writes the rest', async () => {
+it('skips instances that Kubernetes cannot represent, and writes the rest', async () => {
   const { copyOf, target } = await cluster();
   expect(copyOf('a_b', original('1'))).toMatchObject({ reason: expect.stringContaining('rename') });
   expect(copyOf('web', original('1', 'db.example.com'))).toMatchObject({

@@ -75,9 +75,9 @@ class World {
   readonly clock = new ManualClock();
   readonly target = new MemoryTarget();
   readonly mirror: Mirror;
-  /** How often the source was asked for news. */
+  /** The number of updates requested from the source. */
   asked = 0;
-  /** The next `follow` begins with it; undefined: it fails. */
+  /** The initial list of the next `follow`; undefined makes it fail. */
   listed: readonly string[] | undefined;
   #tell: ((news: News | Error) => void) | undefined;
 
@@ -140,14 +140,14 @@ const inStep = (names: readonly string[]): Promise<World> => new World(names).st
 const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `big/${100 + i}`);
 
 describe('a mirror', () => {
-  it('writes new copies before it removes old ones, and nothing that is equal', async () => {
+  it('writes new copies before removing old ones, and skips unchanged ones', async () => {
     const world = await new World(['web/1', 'db/1']).start(['web/2', 'db/1']);
     expect(world.target.log).toEqual(['+web/2', '-web/1']);
     await world.pass(2 * mirrorTimes.rereadTargetMs);
     expect(world.target.log).toHaveLength(2);
   });
 
-  it('copies no copy, and no service that is not wanted', async () => {
+  it('skips copies and unselected services', async () => {
     const fields = { import: ['web*', 'db'], except: ['web-test'] };
     const world = await new World([], { fields }).start(['web/1', 'web/2*', 'web-test/1', 'DB/1!', 'cart/1']);
     expect(world.target.names).toEqual(['db/1!', 'web/1']);
@@ -160,7 +160,7 @@ describe('a mirror', () => {
     expect(world.mirror.status).toMatchObject({ problem: 'the source is down', currentMs: 0 });
   });
 
-  it('asks for more news only after it has written, so that a drain waits for the target', async () => {
+  it('reads the next update only after writing, so that a drain waits for the target', async () => {
     const world = await inStep(['web/1']);
     world.target.isDown = true;
     await world.list(['web/1!']);
@@ -170,7 +170,7 @@ describe('a mirror', () => {
     expect([world.asked, world.mirror.status.problem, world.target.names]).toEqual([2, '', ['web/1!']]);
   });
 
-  it('writes again what somebody has removed or changed', async () => {
+  it('repairs copies that were removed or changed externally', async () => {
     const world = await inStep(['web/1', 'web/2']);
     world.target.copies.delete('web/1');
     world.target.copies.set('web/2', world.target.copyOf('web', { id: '2', status: 'down' }));
@@ -178,7 +178,7 @@ describe('a mirror', () => {
     expect(world.target.names).toEqual(['web/1', 'web/2']);
   });
 
-  it('finds a change that no event has told by a new list', async () => {
+  it('recovers from a missed event by relisting', async () => {
     const world = await inStep(['web/1']);
     world.listed = ['web/1', 'web/2'];
     await world.pass(mirrorTimes.relistSourceMs);
@@ -186,7 +186,7 @@ describe('a mirror', () => {
     expect(world.target.names).toEqual(['web/1', 'web/2']);
   });
 
-  it('says what the target refuses, and tries it again only after it has read the target', async () => {
+  it('reports rejected copies, and retries them only after rereading the target', async () => {
     const world = new World([]);
     world.target.refused.add('web/1');
     await (await world.start(['web/1', 'web/2'])).pass(10_000);
@@ -197,7 +197,7 @@ describe('a mirror', () => {
     expect(world.mirror.status).toMatchObject({ copies: 2, leftOut: 0 });
   });
 
-  it('keeps the name that is being called if a second one becomes the same', async () => {
+  it('keeps the service in use when two names collide', async () => {
     const world = await new World([]).start(['a:b/1']);
     await world.list(['a:b/1', 'a-b/2']);
     expect(world.target.names).toEqual(['a-b/1']);
@@ -210,13 +210,13 @@ describe('a mirror', () => {
 });
 
 describe('a removal', () => {
-  it('counts at once if the source reports it, also for the last instance and for many', async () => {
+  it('is immediate if the source reports it, even for the last instance or for many', async () => {
     const world = await inStep(['web/1', ...many(20)]);
     await world.tell(newsOf('events', ['web', 'big']));
     expect(world.target.names).toEqual([]);
   });
 
-  it('of the last instance waits for the stated time if only a list lacks it, and says so', async () => {
+  it('of the last instance is delayed and reported if it is only missing from a list', async () => {
     const world = await inStep(['web/1', 'web/2', 'db/1']);
     await world.list(['web/1']);
     const waiting = [{ reason: 'last', copies: 1, untilMs: world.clock.wallMs() + waitMs }];
@@ -227,7 +227,7 @@ describe('a removal', () => {
     expect([world.target.names, world.mirror.status.waiting]).toEqual([['web/1'], []]);
   });
 
-  it('of the last instance waits no longer once callers have another one', async () => {
+  it('of the last instance proceeds once there is a replacement', async () => {
     const world = await inStep(['web/1', 'db/1', 'cart/1']);
     await world.list(['cart/1']);
     await world.list(['cart/1', 'web/2']);
@@ -242,14 +242,14 @@ describe('a removal', () => {
     [10, 20, true],
     [19, 200, false],
     [20, 200, true],
-  ])('of %i of %i instances together waits: %s', async (gone, all, waits) => {
+  ])('of %i of %i instances is delayed: %s', async (gone, all, waits) => {
     const world = await inStep(many(all));
     await world.list(many(all - gone));
     expect(world.target.names).toHaveLength(waits ? all : all - gone);
     expect(world.mirror.status.waiting).toMatchObject(waits ? [{ reason: 'many', copies: gone }] : []);
   });
 
-  it('of many does not wait if new ones replace them, or nobody called them', async () => {
+  it('of many instances is immediate if they were replaced or not callable', async () => {
     const world = await inStep(many(20));
     const next = many(20).map((name) => `${name}0`);
     await world.list(next);
@@ -259,7 +259,7 @@ describe('a removal', () => {
     expect(world.target.names).toEqual(['big/1']);
   });
 
-  it('does not follow from an empty answer, even if the services have other instances', async () => {
+  it('is not triggered by an empty response, even if the services have other instances', async () => {
     const world = await inStep(['web/1', 'db/1']);
     world.target.others.add('web').add('db');
     await world.list([]);
@@ -269,7 +269,7 @@ describe('a removal', () => {
     expect(world.target.log).toEqual([]);
   });
 
-  it('waits after a restart of the source, while its instances come back one by one', async () => {
+  it('is delayed after a source restart, while instances register again', async () => {
     const world = await inStep(['web/1', 'web/2', 'web/3']);
     await world.list(['web/1'], 'list-after-restart');
     await world.tell(newsOf('events', ['web/1', 'web/2']));
@@ -279,7 +279,7 @@ describe('a removal', () => {
     expect(world.target.log).toEqual(['-web/3']);
   });
 
-  it('never comes while the source fails, and waits the whole time again after that', async () => {
+  it('never happens while the source is failing, and its delay restarts afterwards', async () => {
     const world = await inStep(['web/1', 'web/2', 'db/1']);
     await world.list(['web/1', 'web/2']);
     await world.tell(new SyncError('cut'));
@@ -293,14 +293,14 @@ describe('a removal', () => {
 });
 
 describe('copies of another cluster', () => {
-  it('stay as they are', async () => {
+  it('are left unchanged', async () => {
     const world = await new World(['web/1', 'web/2'], { cluster: 'production' }).start(['web/1', 'web/3']);
     await world.pass(2 * waitMs);
     expect(world.target.log).toEqual([]);
     expect(world.mirror.status.problem).toMatch(/another cluster of Rollcall \(production\).*--take-over/);
   });
 
-  it('are taken over once, and stay until its instances have had time to register', async () => {
+  it('are taken over once, and kept until instances have had time to register', async () => {
     const world = await new World(['web/1', 'web/2'], { cluster: 'former', takesOver: true }).start(['web/1']);
     await world.pass(waitMs - 1_000);
     expect(world.target.log).toEqual(['+web/1']);
@@ -312,7 +312,7 @@ describe('copies of another cluster', () => {
   });
 });
 
-it('any news and failures end with equal sides, and no copy goes while its original is there', async () => {
+it('converges after any updates and failures, and never removes a copy whose original exists', async () => {
   const name = fc.constantFrom(...['a', 'b', 'c'].flatMap((service) => [1, 2, 3].map((id) => `${service}/${id}`)));
   const action = fc.constantFrom('list', 'list-after-restart', 'events', 'source fails', 'target fails');
   const step = fc.record({ names: fc.uniqueArray(name), action, seconds: fc.constantFrom(1, 2, 30) });

@@ -1,5 +1,4 @@
-// Sources on servers that repeat what real ones have answered: Eureka of Spring Cloud 2026.0, rnacos 0.8.8, and
-// Kubernetes 1.34.
+// Tests sources against recorded responses from Eureka (Spring Cloud 2026.0), rnacos 0.8.8 and Kubernetes 1.34.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +27,7 @@ function secretFile(content: string): string {
 describe('Eureka', () => {
   const fromEureka = (url: string, more = {}) => follow(eurekaSource(remoteOf({ kind: 'eureka', url, ...more })));
 
-  it('is asked again and again, with the password', async () => {
+  it('is polled with the password', async () => {
     const answers = [eureka.apps, eureka.empty];
     const url = await serve(({ headers }) =>
       headers.authorization === `Basic ${btoa('me:pw')}` ? answers.shift() : {},
@@ -48,23 +47,23 @@ describe('Eureka', () => {
     [302, '', /answered with 302/],
     [404, '', /usually ends in \/eureka/],
     [503, 'starting', /503: starting/],
-  ])('the answer %i %s is a failure, and no empty list', async (status, body, message) => {
+  ])('the response %i %s is a failure, not an empty list', async (status, body, message) => {
     const url = await serve((_, response) => void response.writeHead(status, { location: '/apps' }).end(body));
     await expect(fromEureka(url)()).rejects.toThrow(message);
   });
 
-  it('an answer that breaks off is a failure', async () => {
+  it('a truncated response is a failure', async () => {
     const url = await serve((_, response) => void response.write('{"applications":', () => response.destroy()));
     await expect(fromEureka(url)()).rejects.toThrow('does not answer');
   });
 
-  it('an answer without an end is cut off', async () => {
+  it('an endless response hits the size limit', async () => {
     const piece = Buffer.alloc(remoteBounds.answerBytesMax / 16);
     const url = await serve((_, response) => void response.on('drain', () => response.write(piece)).write(piece));
     await expect(fromEureka(url)()).rejects.toThrow(`more than ${remoteBounds.answerBytesMax} bytes`);
   });
 
-  it('the next server is asked after a failure', async () => {
+  it('fails over to the next server', async () => {
     const url = `http://${await deadAddress()},${await serve(() => eureka.empty)}`;
     const source = eurekaSource(remoteOf({ kind: 'eureka', url }));
     await expect(follow(source)()).rejects.toThrow('ECONNREFUSED');
@@ -73,7 +72,7 @@ describe('Eureka', () => {
 });
 
 describe('Nacos', () => {
-  it('is asked for the scope, with the token of a login', async () => {
+  it('is queried by scope, with a login token', async () => {
     const url = await serve(({ body, url: { pathname, searchParams: query } }) => {
       if (pathname === '/v1/auth/login') return { accessToken: body, tokenTtl: 100 };
       const asked = ['namespaceId', 'groupName', 'accessToken'].map((name) => query.get(name)).join(' ');
@@ -86,14 +85,14 @@ describe('Nacos', () => {
     expect(news.services.get('order_api')).toMatchObject([{ version: '1.2.0', weight: 250 }]);
   });
 
-  it('a list with fewer services than it counts is a failure', async () => {
+  it('a list shorter than its count is a failure', async () => {
     const url = await serve(() => ({ count: 2, doms: ['a'] }));
     await expect(follow(nacosSource(remoteOf({ kind: 'nacos', url })))()).rejects.toThrow('1 of its 2 services');
   });
 });
 
 describe('Kubernetes', () => {
-  it('gives all pages, then events, and a new list if the watch is too old', async () => {
+  it('yields all pages, then events, and relists if the watch has expired', async () => {
     const watches = [kubernetes.events, [kubernetes.tooOld]];
     const url = await serve(({ url: { searchParams: query } }, response) => {
       expect(query.get('labelSelector')).toBe('endpointslice.kubernetes.io/managed-by!=rollcall-sync');
@@ -112,7 +111,7 @@ describe('Kubernetes', () => {
     expect(linesOf(await next())).toEqual(list);
   });
 
-  it('a list whose second page fails is no list', async () => {
+  it('a list fails if its second page fails', async () => {
     const url = await serve(({ url: { searchParams: query } }, response) =>
       query.has('continue') ? void response.writeHead(410).end('{"message":"too old"}') : kubernetes.pages[0],
     );
@@ -141,7 +140,7 @@ describe('Consul', () => {
     return follow(new ConsulSource(remoteOf({ url, ...fields })));
   }
 
-  it('gives ids that are unique, the worst status, and no copy', async () => {
+  it('yields unique ids and the worst status, and skips copies', async () => {
     const next = await fromConsul([
       entry('n1', 'web', 'serfHealth'),
       entry('n1', 'twice', '_service_maintenance:twice'),
@@ -158,7 +157,7 @@ describe('Consul', () => {
     ]);
   });
 
-  it('says that it was restored if its index falls', async () => {
+  it('reports a restore if the index decreases', async () => {
     const next = await fromConsul([], { indexes: [7, 9, 3] });
     expect([await next(), await next(), await next()].map(({ kind }) => kind)).toEqual([
       'list',
@@ -168,13 +167,13 @@ describe('Consul', () => {
   });
 
   it.each([{ hidden: 'catalog/services' }, { hidden: 'health/service/web' }, { own: [] }])(
-    'a list that rights have shortened is a failure: %j',
+    'a list filtered by ACLs is a failure: %j',
     async (options) => {
       await expect((await fromConsul([], options))()).rejects.toThrow('Consul hides a part');
     },
   );
 
-  it('needs no right to other services if the wanted ones are named', async () => {
+  it('needs no permission for other services if exact names are configured', async () => {
     const next = await fromConsul([entry('n1', 'a')], { hidden: 'catalog/services', fields: { import: ['web'] } });
     expect(linesOf(await next())).toEqual(['list', 'web/a tcp://10.0.0.1:80 up']);
   });

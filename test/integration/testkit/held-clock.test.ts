@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { HeldClock } from '../../../src/testkit/held-clock.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
-it('runs what was due while it was held afterwards, in order, and nothing that was cancelled', () => {
+it('runs overdue callbacks in order after release, except cancelled ones', () => {
   const time = new ManualClock();
   const clock = new HeldClock(time);
   const ran: string[] = [];

@@ -10,7 +10,7 @@ import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts'
 const lifetime = { ttlMs: 60_000 };
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
 
-describe('a registry in the process of a test', () => {
+describe('an in-process test registry', () => {
   let registry: TestRegistry;
   const clients: RollcallClient[] = [];
   const clientOf = (options: ClientOptions = {}): RollcallClient => {
@@ -29,7 +29,7 @@ describe('a registry in the process of a test', () => {
   });
   afterAll(() => registry.stop());
 
-  it('tells watchers of an expired instance why it left, and leaves the others', async () => {
+  it('expires only the given instance, and reports the cause to watchers', async () => {
     const client = clientOf();
     for (const id of ['a', 'b']) await client.register({ instance: { service: 'expired', id, endpoints }, lifetime });
     const watch = client.watch({ service: 'expired' });
@@ -63,7 +63,7 @@ describe('a registry in the process of a test', () => {
     await session.close();
   });
 
-  it('breaks connections and takes none until it is connected again', async () => {
+  it('drops all connections until reconnect', async () => {
     const client = clientOf({ failFast: true });
     await client.register({ instance: { service: 'cut', id: 'a', endpoints }, lifetime });
     registry.disconnect();
@@ -75,7 +75,7 @@ describe('a registry in the process of a test', () => {
     expect((await clientOf().discover({ service: 'cut' })).instances).toHaveLength(1);
   });
 
-  it('accepts connections while it is paused, and answers later', async () => {
+  it('accepts connections while paused, and responds after resume', async () => {
     const client = clientOf();
     await client.register({ instance: { service: 'paused', id: 'a', endpoints }, lifetime });
     registry.pause();
@@ -89,7 +89,7 @@ describe('a registry in the process of a test', () => {
   });
 });
 
-it('runs beside others, and frees its port at the end', async () => {
+it('runs alongside other registries, and frees its port on stop', async () => {
   const [one, other] = await Promise.all([startRegistry(), startRegistry()]);
   const client = new RollcallClient({ servers: one.address });
   await client.register({ instance: { service: 'web', endpoints }, lifetime });

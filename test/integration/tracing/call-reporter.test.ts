@@ -29,7 +29,7 @@ function open(answer: number | ClientError = callReportMsMin, serviceName?: stri
   return { reporter: new CallReporter({ serviceName, clock, send }), reports, reportsAfter };
 }
 
-it('reports the calls since the last report, and stops when nothing is followed', async () => {
+it('reports calls since the last report, and stops when no service is watched', async () => {
   const { reporter, reports, reportsAfter } = open(callReportMsMin, 'shop/cart');
   const meter = reporter.meterOf({ service: 'pay' });
   meter.add(1, false);
@@ -50,7 +50,7 @@ it.each([
   ['asks for too long a pause', 2 ** 40, callReportMsMax],
   ['cannot be reached', new ClientError('UNAVAILABLE', 'UNREACHABLE', 'no connection'), callReportMsMin],
   ['refuses the report', new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right'), callReportMsMax],
-])('keeps its pause within bounds if the member %s', async (_what, answer, pauseMs) => {
+])('keeps the report interval within limits if the member %s', async (_what, answer, pauseMs) => {
   const { reporter, reportsAfter } = open(answer);
   reporter.meterOf({ service: 'pay' });
   expect([await reportsAfter(firstCallReportMs), await reportsAfter(pauseMs - 1), await reportsAfter(1)]).toEqual([
@@ -58,7 +58,7 @@ it.each([
   ]);
 });
 
-it('sends no more digests than a member takes', async () => {
+it('sends no more digests than a member accepts', async () => {
   const { reporter, reports, reportsAfter } = open();
   for (let i = 0; i <= watchesMax; i++) reporter.meterOf({ service: `s${i}` });
   await reportsAfter(firstCallReportMs);
@@ -79,11 +79,11 @@ it.each([
   expect(reports).toMatchObject([{ service }]);
 });
 
-it.each(['', 'Web', 'a/b/c'])('refuses the name "%s"', (serviceName) => {
+it.each(['', 'Web', 'a/b/c'])('rejects the name "%s"', (serviceName) => {
   expect(() => new RollcallClient({ serviceName })).toThrow('serviceName: must be SERVICE or NAMESPACE/SERVICE');
 });
 
-it('a client with reportCalls: false is on the map without a name or figures', async () => {
+it('a client with reportCalls: false appears on the map without a name or statistics', async () => {
   const registry = await startRegistry();
   const quiet = new RollcallClient({ servers: registry.address, serviceName: 'quiet', reportCalls: false });
   const later = new RollcallClient({ servers: registry.address, serviceName: 'later' });

@@ -32,7 +32,7 @@ async function open(given: Partial<TracingSettings> = {}) {
 }
 
 describe('sampling', () => {
-  it('follows a caller with a credential, and leaves its headers alone if it records nothing', async () => {
+  it("follows an authenticated caller's decision, and keeps the headers of unsampled calls", async () => {
     const { begin, recorded } = await open({ samplePercent: 0 });
     expect(recorded(10)).toBe(10);
     expect(begin({ traceparent: unsampled })).toBeUndefined();
@@ -40,7 +40,7 @@ describe('sampling', () => {
     expect(recorded(10, { traceparent: undefined })).toBe(0);
   });
 
-  it('draws lots for strangers, and tells the next program the result', async () => {
+  it('samples anonymous callers at random, and propagates the decision', async () => {
     const { begin, recorded } = await open({ samplePercent: 10 });
     expect(recorded(2_000, { isKnown: false }) / 2_000).toBeCloseTo(0.1, 1);
     const passed = begin({ isKnown: false, isStream: true })?.headers();
@@ -48,14 +48,14 @@ describe('sampling', () => {
   });
 
   it.each(['', 'x'.repeat(10_000), `00-${'0'.repeat(32)}-${'0'.repeat(16)}-01`, ['a', 'b']])(
-    'begins a new trace in place of a broken one',
+    'starts a new trace if traceparent is malformed',
     async (traceparent) => {
       const { begin } = await open();
       expect(begin({ traceparent })?.traceId).toMatch(/^(?!0+$|a+$)[\da-f]{32}$/);
     },
   );
 
-  it('bounds the calls of a second, for strangers and for others', async () => {
+  it('rate-limits anonymous and authenticated callers separately', async () => {
     const { clock, dropped, recorded } = await open({ callsPerSecondMax: 5 });
     expect([recorded(20, { isKnown: false }), recorded(20)]).toEqual([5, 5]);
     expect(dropped.rate).toBe(30);
@@ -65,7 +65,7 @@ describe('sampling', () => {
 });
 
 describe('the export', () => {
-  it('sends what waits when it is closed, in batches', async () => {
+  it('flushes queued spans in batches on close', async () => {
     const { collector, recorded, spans } = await open();
     recorded(spanBounds.batchMax + 1);
     await spans.close(10_000);
@@ -83,7 +83,7 @@ describe('the export', () => {
     expect(dropped).toEqual({ rate: 0, queue: 7, collector: 0 });
   });
 
-  it('records nothing for a while after the collector has failed, and says so once', async () => {
+  it('pauses recording after a collector failure, and reports it once', async () => {
     const { clock, collector, dropped, failures, recorded } = await open();
     collector.status = 400;
     recorded(3);

@@ -39,7 +39,7 @@ function batch(kind: WatchBatch['kind'], from: number, to: number, events: Watch
 }
 
 describe('the queue of a watch', () => {
-  it('merges what a slow reader missed into one reset, at the first event beyond the bound', () => {
+  it('merges queued batches into one reset as soon as the limit is exceeded', () => {
     const queue = new BatchQueue(0, 3);
     queue.push(batch('snapshot', 0, 1, [put(1, 1)]));
     for (let to = 2; to <= 4; to++) queue.push(batch('delta', to - 1, to, [put(1, to)]));
@@ -51,7 +51,7 @@ describe('the queue of a watch', () => {
     expect(queue.shift()).toMatchObject({ kind: 'delta', from: 5, to: 6 });
   });
 
-  it('asks for a new beginning where it does not know the whole set', () => {
+  it('requests a restart on overflow if it lacks the full set', () => {
     const queue = new BatchQueue(10, 1);
     expect(queue.push(batch('delta', 10, 11, [put(1, 11)]))).toBe(true);
     expect(queue.push(batch('delta', 11, 12, [gone(1, 12)]))).toBe(false);
@@ -60,20 +60,20 @@ describe('the queue of a watch', () => {
     expect(queue.shift()).toMatchObject({ kind: 'reset', to: 13 });
   });
 
-  it('takes any snapshot, however large', () => {
+  it('accepts a snapshot of any size', () => {
     const queue = new BatchQueue(0, 1);
     expect(queue.push(batch('snapshot', 0, 1, [put(1, 1), put(2, 1), put(3, 1)]))).toBe(true);
     expect(queue.shift()?.kind).toBe('snapshot');
   });
 
-  it('keeps one progress mark in a row', () => {
+  it('merges consecutive progress batches', () => {
     const queue = new BatchQueue(5);
     for (let to = 6; to < 9; to++) queue.push(batch('progress', to - 1, to));
     expect(queue.size).toBe(1);
     expect(queue.shift()).toMatchObject({ from: 5, to: 8 });
   });
 
-  it('brings every reader, however slow, to the same set by batches that follow each other', () => {
+  it('brings readers of any speed to the same set through contiguous batches', () => {
     const step = fc.record({ id: fc.nat(5), remove: fc.boolean(), reads: fc.nat(2), progress: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), (history, eventsMax) => {

@@ -20,7 +20,7 @@ const instance = {
 const lifetime = { ttlMs: 10_000 };
 
 describe('a call', () => {
-  it('leaves a member that does not answer', async () => {
+  it('fails over from an unresponsive member', async () => {
     const a = net.member({ unary: () => 'hang' });
     const b = net.member({ unary: () => discovered });
     const c = net.client([a.address, b.address], { attemptTimeoutMs: 500 });
@@ -28,7 +28,7 @@ describe('a call', () => {
     expect([a.seen.length, b.seen.length]).toEqual([1, 1]);
   });
 
-  it('waits as long as a member asks', async () => {
+  it("honours the member's retry delay", async () => {
     const times: number[] = [];
     const a = net.member({
       unary: (_, __, n) => {
@@ -48,13 +48,13 @@ describe('a call', () => {
     expect(a.seen).toHaveLength(2);
   });
 
-  it('says of a write that was cut off that it may have been applied', async () => {
+  it('sets mayHaveApplied if a write times out', async () => {
     const a = net.member({ unary: () => 'hang' });
     const error = await failureOf(net.client([a.address], { callTimeoutMs: 60 }).register({ instance, lifetime }));
     expect(error).toMatchObject({ code: 'DEADLINE_EXCEEDED', reason: 'TIMEOUT', mayHaveApplied: true });
   });
 
-  it('does not begin an attempt at a write that would be cut off, where nobody has taken it', async () => {
+  it('does not retry an unapplied write if the attempt would time out', async () => {
     const a = net.member({ unary: (_, __, n) => (n < 1 ? { reason: 'NO_LEADER', afterMs: 700 } : 'hang') });
     const dead = net.newAddress();
     const c = net.client([a.address, dead], { callTimeoutMs: 1_500 });
@@ -64,7 +64,7 @@ describe('a call', () => {
   });
 
   it.each(['OUTCOME_UNKNOWN', 'hang'] as const)(
-    'does not call a write certainly not applied behind an attempt that may have been: %s',
+    'reports an unknown outcome if an earlier attempt may have been applied: %s',
     async (first) => {
       const a = net.member({
         unary: (_, __, n) => {

@@ -8,7 +8,7 @@ function entry(key: string, text: string, flags = 0): ConfigEntry {
   return { key, text, flags } as ConfigEntry;
 }
 
-it('reaches about the share, and nobody is moved back while it grows', () => {
+it('includes roughly the given percentage, and drops no instance as it grows', () => {
   let before: readonly string[] = [];
   for (let percent = 0; percent <= 100; percent++) {
     const reached = new Set(instances.filter((instance) => isReached(instance, percent)));
@@ -21,12 +21,12 @@ it('reaches about the share, and nobody is moved back while it grows', () => {
   expect(instances.some((instance) => isReached(instance, 0))).toBe(false);
 });
 
-it('is the same for every program: the first 32 bits of SHA-256 as a part of 2^32', () => {
+it('is deterministic: the first 32 bits of SHA-256 as a fraction of 2^32', () => {
   // printf web-1 | sha256sum: c4718... is 76.7 % of ffff...
   expect([isReached('web-1', 76), isReached('web-1', 77)]).toEqual([false, true]);
 });
 
-it('gives an instance the next values in place of the present ones, in whatever order they come', () => {
+it('overrides current values with next values, regardless of entry order', () => {
   const entries = [
     entry('web/timeout/.next', '60s', 100),
     entry('web/timeout', '30s'),

@@ -21,7 +21,7 @@ const web = {
   required: ['timeout'],
 };
 
-/** Checks values where these keys are there, and tells the faults. */
+/** Validates values against these stored keys, and returns the violations. */
 function checker(keys: Readonly<Record<string, unknown>>) {
   const reads: string[] = [];
   const schemas = new ConfigSchemas(async (key) => {
@@ -44,7 +44,7 @@ function checker(keys: Readonly<Record<string, unknown>>) {
   return { check, reads };
 }
 
-it('refuses a schema with a type that no value can have', async () => {
+it('rejects a schema with an unknown type', async () => {
   const { check } = checker({});
   const properties = { type: { type: 'string' }, a: { type: ['integer', 'null'], default: { type: 'text' } } };
   expect(await check({ 'web/.schema': JSON.stringify({ properties }) })).toBe('');
@@ -65,7 +65,7 @@ it.each([
     'value: web/debug: must be of type boolean (web/.schema); ' +
       'web/db/url: String is too long (4 > 3) (web/.schema)',
   ],
-])('a schema judges %j', async (values, told) => {
+])('validates %j', async (values, told) => {
   expect(await checker({ 'web/.schema': web }).check(values)).toBe(told);
 });
 
@@ -80,12 +80,12 @@ it.each([
   [{ not: { type: 'number' } }, '3', ''],
   [{ anyOf: [{ maximum: 5 }, { minimum: 10 }] }, '12', ''],
   [{ required: ['port'] }, '{"host":"x"}', 'value: a: Instance does not have required property "port"'],
-])('the schema %j, which names no type, judges %s', async (schema, value, told) => {
+])('the untyped schema %j validates %s', async (schema, value, told) => {
   const found = await checker({ '.schema': { properties: { a: schema } } }).check({ a: value });
   expect(found.replace(/\.? \(\.schema\)$/, '')).toBe(told);
 });
 
-it('each schema beside and above a key counts', async () => {
+it("applies all schemas at and above a key's level", async () => {
   const schema = { properties: { 'db/url': false }, patternProperties: { '^web/': { maxLength: 1 } } };
   const { check } = checker({ '.schema': schema, 'web/.schema': schema });
   expect(await check({ 'web/db/url': 'xy' })).toBe(
@@ -93,7 +93,7 @@ it('each schema beside and above a key counts', async () => {
   );
 });
 
-it('a schema that is none is refused, and lets nothing pass', async () => {
+it('rejects an invalid schema, and all values under one', async () => {
   const { check } = checker({ 'web/.schema': '{', 'api/.schema': { $ref: 'http://127.0.0.1/x' } });
   expect(await check({ 'db/.schema': '{"properties":' })).toMatch(/^value: db\/\.schema is not a JSON Schema: /);
   expect(await check({ 'db/.schema': '[]' })).toBe('value: db/.schema is not a JSON Schema: it must be an object');
@@ -102,7 +102,7 @@ it('a schema that is none is refused, and lets nothing pass', async () => {
   expect(await check({ 'api/a': '1' })).toMatch(/^value: api\/\.schema cannot be used: Unresolved \$ref/);
 });
 
-it('asks for a schema once in a while, and does without one that the caller may not read', async () => {
+it('caches schemas, and ignores those that the caller may not read', async () => {
   const denied = new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no');
   const { check, reads } = checker({ 'web/.schema': denied });
   expect(await check({ 'web/a': '1' })).toBe('');

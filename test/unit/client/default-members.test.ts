@@ -23,11 +23,11 @@ async function asked(servers: string): Promise<string[]> {
   return addresses;
 }
 
-it('a client without servers begins with the same member as all others: two clusters may run here', async () => {
+it('all clients try the same default address first, since two local clusters may be running', async () => {
   expect((await asked(''))[0]).toBe('127.0.0.1:7400');
   expect((await asked(localServers))[0]).toBe('127.0.0.1:7400');
 });
 
-it('clients with servers of their own spread over them', async () => {
+it('clients spread across explicitly configured servers', async () => {
   expect((await asked('a:1,b:1,c:1'))[0]).not.toBe('a:1');
 });

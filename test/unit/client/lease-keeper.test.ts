@@ -47,8 +47,8 @@ function client(...servers: readonly string[]): RollcallClient {
 
 const renewed = (): Status => KEEP_ALIVE_STATUS_RENEWED;
 
-describe('a keeper of leases', () => {
-  it('asks for leases of two clusters in two requests, each with the cluster that granted them', async () => {
+describe('a lease keeper', () => {
+  it('renews leases of two clusters in separate requests, each with its cluster id', async () => {
     const asked: string[] = [];
     const clusterIds = ['a'.repeat(32), 'a'.repeat(32), 'b'.repeat(32)];
     let granted = 0;
@@ -103,7 +103,7 @@ describe('a keeper of leases', () => {
     expect(keeper.remainingMs(8)).toBeUndefined();
   });
 
-  it('says which lease is lost and keeps the others', async () => {
+  it('reports a lost lease and keeps renewing the others', async () => {
     const a = member((id, n) => (id === 2 && n > 0 ? KEEP_ALIVE_STATUS_UNKNOWN : KEEP_ALIVE_STATUS_RENEWED));
     const lost: number[] = [];
     const keeper = client(a.address).keepAlive({ leaseIds: [1, 2, 3], onLost: (id) => lost.push(id) });
@@ -113,7 +113,7 @@ describe('a keeper of leases', () => {
     expect(keeper.size).toBe(2);
   });
 
-  it('moves all of them to another member when its own is killed', async () => {
+  it('fails over with all leases when its member is killed', async () => {
     const a = member(renewed);
     const b = member(renewed);
     const trouble: ClientError[] = [];
@@ -125,7 +125,7 @@ describe('a keeper of leases', () => {
     expect(trouble[0]?.reason).toBe('BROKEN');
   });
 
-  it('moves to another member when an answer does not come', async () => {
+  it('fails over when a response times out', async () => {
     const a = member((_, n) => (n === 0 ? KEEP_ALIVE_STATUS_RENEWED : 'silent'));
     const b = member(renewed);
     const trouble: ClientError[] = [];
@@ -135,7 +135,7 @@ describe('a keeper of leases', () => {
     expect(trouble[0]?.message).toMatch(/did not answer a renewal within 500 ms/);
   });
 
-  it('asks again, elsewhere where it can, when no leader confirmed the renewal', async () => {
+  it('retries an unconfirmed renewal, on another member if possible', async () => {
     const a = member((_, n) => (n < 2 ? KEEP_ALIVE_STATUS_UNAVAILABLE : KEEP_ALIVE_STATUS_RENEWED));
     const seen: number[] = [];
     client(a.address).keepAlive({ leaseIds: [1], onRenewed: (id) => seen.push(id) });
@@ -146,7 +146,7 @@ describe('a keeper of leases', () => {
     await net.until(() => seen.includes(2), 'the renewal by the other member');
   });
 
-  it('takes a member that answers something else for broken', async () => {
+  it('treats a mismatched response as a stream failure', async () => {
     const a = net.member({
       keepAlive: (stream) => stream.on('data', () => stream.write(Buffer.from('0a00', 'hex').subarray(0, 0))),
     });
@@ -157,7 +157,7 @@ describe('a keeper of leases', () => {
     expect(trouble[0]?.reason).toBe('BAD_ANSWER');
   });
 
-  it('renews what is added, no more what is removed, and nothing once it is closed', async () => {
+  it('renews added leases, and stops on removal or close', async () => {
     const a = member(renewed);
     const c = client(a.address);
     const keeper = c.keepAlive();
@@ -177,7 +177,7 @@ describe('a keeper of leases', () => {
     expect(other.size).toBe(0);
   });
 
-  it('refuses what is no lease, and more than 100,000', () => {
+  it('rejects invalid lease ids and more than 100,000 leases', () => {
     const c = client('127.0.0.1:1');
     expect(() => c.keepAlive({ leaseIds: [0] })).toThrow(/lease_id/);
     const keeper = c.keepAlive({ leaseIds: Array.from({ length: 100_000 }, (_, i) => i + 1) });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { LeaseSchedule } from '../../../src/client/leases/lease-schedule.ts';
 
-/** Time as the test sets it; a timer fires when the test says so, also too early, as those of Node do by a fraction. */
+/** A manual clock whose timers can fire early, as Node's do by a fraction of a millisecond. */
 class HandClock implements Clock {
   nowMs = 0;
   #due: (() => void) | undefined;
@@ -36,7 +36,7 @@ class HandClock implements Clock {
 }
 
 describe('LeaseSchedule', () => {
-  it('forgets no lease that falls due between two looks at a clock whose timer fired early', () => {
+  it('does not miss a lease that becomes due just after a timer fires early', () => {
     const clock = new HandClock();
     const taken: number[] = [];
     const schedule = new LeaseSchedule(clock, () => {

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { OpenSlots } from '../../../src/client/session/open-slots.ts';
 
-describe('turns to open a stream', () => {
-  it('are as many as allowed at a time, the others in their order, and none is lost', () => {
+describe('slots for opening streams', () => {
+  it('are limited, granted in order, and never leaked', () => {
     const slots = new OpenSlots(2);
     const turns: number[] = [];
     const entered = [0, 1, 2, 3, 4].map((who) => slots.enter(() => turns.push(who)));
     expect(turns).toEqual([0, 1]);
-    // Who gives up while it waits is passed over.
+    // A waiter that gives up is skipped.
     entered[2]?.leave();
     entered[0]?.leave();
     entered[0]?.leave();

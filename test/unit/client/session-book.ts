@@ -33,17 +33,17 @@ export interface BookStream {
   /** 0 until it is open. */
   sessionId: number;
   attachment: number;
-  /** Carries the request out as a member would; the answer is for the script to send or to withhold. */
+  /** Executes the request like a member. The script decides whether to send the responses. */
   carryOut(request: Request): Response[];
   send(...responses: Response[]): void;
   /** The stream ends with an error of the member. */
   fail(reason: Reason, field?: string): void;
 }
 
-/** Sees each request first; true: it has done what is to be done. */
+/** Intercepts each request. Returns true if it has handled it. */
 export type Script = (request: Request, at: BookStream) => boolean | undefined;
 
-/** What members keep of sessions, as scripted members share it: the contract of the proto file in its smallest form. */
+/** A minimal reference model of the session protocol, shared by the scripted members. */
 export class SessionBook {
   readonly sessions = new Map<number, BookSession>();
   readonly instances = new Map<string, BookInstance>();
@@ -53,10 +53,10 @@ export class SessionBook {
   revision = 100;
   readonly #byRequest = new Map<string, number>();
 
-  /** Streams whose client said that it leaves them and not the session. */
+  /** The number of streams that clients left without closing the session. */
   left = 0;
 
-  /** What a scripted member does with a stream. */
+  /** Returns a scripted member's stream handler. */
   serve(script?: Script): (stream: Stream) => void {
     return (stream) => {
       const at: BookStream = {
@@ -117,7 +117,7 @@ export class SessionBook {
     for (const key of this.held(sessionId)) this.instances.delete(key);
   }
 
-  /** Another process registers the id, or somebody deregisters it; returns what the session that had it is told. */
+  /** Simulates a takeover or an external deregistration. Returns the notice for the owning session. */
   take(key: string, by: 'another' | 'nobody'): Response {
     const old = must(this.instances.get(key), `instance ${key}`);
     this.revision += 1;

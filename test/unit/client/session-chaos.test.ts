@@ -9,7 +9,7 @@ import { SessionHarness, web } from './session-harness.ts';
 
 const idOf = (random: SeededRandom): string => String(random.below('id', 6));
 
-/** Members that break streams before and behind a write, hold answers back, end sessions and let others take ids. */
+/** Members that break streams before and after a write, delay responses, end sessions and allow takeovers. */
 function troublesome(h: SessionHarness, random: SeededRandom, isOver: () => boolean): Script {
   return (request, at) => {
     const draw = isOver() ? 99 : random.below('trouble', 100);
@@ -53,7 +53,7 @@ async function run(seed: number): Promise<void> {
     await h.settled(Promise.all(calls), 'all calls');
     isOver = true;
     for (const error of failures) expect(error).toBeInstanceOf(ClientError);
-    // Two more writes and a sign of life: what is on the way has arrived by then.
+    // After two more writes and a ping, all messages in flight have arrived.
     await h.settled(session.register(web('last')), 'a registration');
     const { pings } = h.book;
     await h.until(() => h.book.pings > pings + 1 && session.state === 'live', 'a quiet session');
@@ -73,6 +73,6 @@ async function run(seed: number): Promise<void> {
   }
 }
 
-describe('a session among members that fail in every way at once', () => {
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])('answers every call and holds what the members say that it does (seed %i)', run);
+describe('a session under random member faults', () => {
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])('settles every call and agrees with the members on its instances (seed %i)', run);
 });

@@ -21,7 +21,7 @@ function cut({ stream }: BookStream): void {
 }
 
 describe('a session whose stream breaks', () => {
-  it('goes on over the next member, and nothing is lost or told as lost', async () => {
+  it('resumes on the next member with no actual or reported loss', async () => {
     const a = h.member();
     const b = h.member();
     const session = h.session([a, b]);
@@ -41,7 +41,7 @@ describe('a session whose stream breaks', () => {
   it.each([
     ['was not applied', false],
     ['was applied and not answered', true],
-  ])('has a write that %s applied once, with its first result', async (_, isApplied) => {
+  ])('applies a write that %s exactly once, with its first result', async (_, isApplied) => {
     const a = h.member((request, at) => {
       if (!isWrite(request)) return false;
       if (isApplied) at.carryOut(request);
@@ -59,7 +59,7 @@ describe('a session whose stream breaks', () => {
     expect(h.book.writes.at(-1)?.sequence).toBe(2);
   });
 
-  it('is found again where the answer to its opening was lost', async () => {
+  it('recovers the same session if the open response is lost', async () => {
     let lost = 0;
     const a = h.member((request, at) => {
       if (request.open === undefined || request.open === null || lost++ > 0) return false;
@@ -73,11 +73,11 @@ describe('a session whose stream breaks', () => {
     const [first, second] = h.book.opens;
     expect(second).toEqual(first);
     expect(h.book.sessions.size).toBe(1);
-    // It lives from the first try on.
+    // The TTL counts from the first attempt.
     expect(session.remainingMs).toBeLessThanOrEqual(startMs + 3_000 - h.clock.monotonicMs());
   });
 
-  it('asks for a new one where members have forgotten the request by which they would find it', async () => {
+  it('uses a new request id once members have forgotten the old one', async () => {
     const a = h.member((request, at) => {
       if (h.clock.monotonicMs() > 46_000) return false;
       cut(at);
@@ -90,7 +90,7 @@ describe('a session whose stream breaks', () => {
     expect(ids.at(-1)).not.toBe(ids[0]);
   });
 
-  it('leaves a member that says nothing for a third of the time to live', async () => {
+  it('fails over from a member that is silent for a third of the TTL', async () => {
     let silent = false;
     const a = h.member(() => silent);
     const b = h.member();
@@ -108,7 +108,7 @@ describe('a session whose stream breaks', () => {
     expect(session.told.trouble[0]?.message).toMatch(/fell silent/);
   });
 
-  it('leaves a member that does not answer the opening', async () => {
+  it('fails over if the open request times out', async () => {
     const a = h.member(() => true);
     const b = h.member();
     const session = h.session([a, b], { ttlMs: 30_000 });
@@ -117,7 +117,7 @@ describe('a session whose stream breaks', () => {
     expect(h.clock.monotonicMs()).toBeLessThan(4_000);
   });
 
-  it('gives members that have much to do longer each time', async () => {
+  it('increases the open timeout after each expiry', async () => {
     const times: number[] = [];
     const deaf: Script = () => {
       times.push(h.clock.monotonicMs());
@@ -130,7 +130,7 @@ describe('a session whose stream breaks', () => {
     expect(waits[3]).toBeLessThan(10_000);
   });
 
-  it('goes on at once where its member is stopping, whatever pause that one asks for', async () => {
+  it('fails over immediately from a stopping member, ignoring its retry delay', async () => {
     const a = h.member();
     const b = h.member();
     const session = h.session([a, b]);
@@ -145,7 +145,7 @@ describe('a session whose stream breaks', () => {
     expect(b.streams).toBe(1);
   });
 
-  it('goes on over another member than its neighbours: none gets all sessions of the one that is lost', async () => {
+  it('spreads the sessions of a failed member across the others', async () => {
     const members = [h.member(), h.member(), h.member()] as const;
     const client = h.client(
       members.map(({ address }) => address),
@@ -162,7 +162,7 @@ describe('a session whose stream breaks', () => {
     expect(Math.min(...moved())).toBeGreaterThan(0);
   });
 
-  it('asks every member at once, and then with pauses', async () => {
+  it('tries every member without delay, then backs off', async () => {
     const times: number[] = [];
     const refuse: Script = (_, at) => {
       times.push(h.clock.monotonicMs());
@@ -177,7 +177,7 @@ describe('a session whose stream breaks', () => {
     expect((times[14] ?? 0) - (times[0] ?? 0)).toBeGreaterThan(1_000);
   });
 
-  it('goes on elsewhere where no leader confirms it, or on the only member there is', async () => {
+  it('fails over if no leader confirms its pings, unless there is only one member', async () => {
     let hasLeader = false;
     const leaderless: Script = ({ ping }, at) => {
       if (hasLeader || ping === undefined || ping === null) return false;
@@ -207,7 +207,7 @@ describe('a session whose stream breaks', () => {
     ['answers a ping that was not sent', (at) => at.send({ pong: { pingId: 77, renewed: true } })],
     ['sends what is no message', (at) => void at.stream.write(Buffer.from('ff', 'hex'))],
     ['ends the stream', (at) => void at.stream.end()],
-  ])('leaves a member that %s', async (_, misbehave) => {
+  ])('fails over from a member that %s', async (_, misbehave) => {
     const a = h.member((request, at) => {
       if (isWrite(request)) misbehave(at);
       return isWrite(request);
@@ -225,7 +225,7 @@ describe('a session whose stream breaks', () => {
     ['another session', { opened: { sessionId: 9_999, ttlMs: 10_000 } }],
     ['no session', { opened: { sessionId: 0, ttlMs: 10_000 } }],
     ['writes that were never sent', { opened: { sessionId: 101, ttlMs: 10_000, lastSequence: 5 } }],
-  ])('leaves a member that answers the opening with %s', async (_, answer) => {
+  ])('fails over from a member that responds to open with %s', async (_, answer) => {
     const a = h.member();
     const b = h.member((_request, at) => {
       at.send(answer);
@@ -240,7 +240,7 @@ describe('a session whose stream breaks', () => {
     expect([b.streams, c.streams, session.told.trouble[1]?.reason]).toEqual([1, 1, 'BAD_ANSWER']);
   });
 
-  it('fails fast where it is to, and where the members refuse the opening itself', async () => {
+  it('fails immediately with failFast, or if members reject the open request', async () => {
     const dead = [h.net.newAddress(), h.net.newAddress()];
     const fast = h.open(h.client(dead, { failFast: true }));
     expect(await h.failureOf(fast.register(web('1')))).toMatchObject({ reason: 'UNREACHABLE', mayHaveApplied: false });
@@ -260,8 +260,8 @@ describe('a session whose stream breaks', () => {
   });
 });
 
-describe('a session that has ended while it was cut off', () => {
-  it('is followed by a new one that has everything back, over its own incarnations alone', async () => {
+describe('a session that expired while disconnected', () => {
+  it('is replaced by one that restores all instances, overwriting only its own incarnations', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
@@ -286,7 +286,7 @@ describe('a session that has ended while it was cut off', () => {
     expect(session.incarnationOf(key)).toBe(h.book.instances.get('default/web/1')?.incarnation);
   });
 
-  it('does not take back what another process has registered meanwhile, nor later, but by register', async () => {
+  it('reclaims an id from another process only through register', async () => {
     const session = h.session([h.member()]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     h.book.take('default/web/1', 'another');
@@ -302,7 +302,7 @@ describe('a session that has ended while it was cut off', () => {
     expect(await h.settled(session.register(web('1')), 'the registration')).toMatchObject({ replaced: true });
   });
 
-  it('ends where it is not to be restored', async () => {
+  it('ends if restore is disabled', async () => {
     const session = h.session([h.member()], { restore: false });
     await h.settled(session.register(web('1')), 'the registration');
     h.book.expire(session.sessionId);
@@ -312,14 +312,14 @@ describe('a session that has ended while it was cut off', () => {
     expect([session.told.restored, h.book.opens.length]).toEqual([[], 1]);
   });
 
-  it('repeats an explicit start whose outcome nobody knows only over nothing', async () => {
+  it('retries a registration with an unknown outcome only if the id is free', async () => {
     let held = true;
     const a = h.member((request) => held && isWrite(request));
     const session = h.session([a]);
     const calls = ['1', '2'].map((id) => session.register(web(id)));
     const refused = h.failureOf(calls[1] ?? Promise.resolve());
     await h.until(() => h.book.writes.length === 1, 'the write');
-    // The one was free again when the session had ended, the other another has by now.
+    // One id became free when the session expired; another process now has the other.
     h.book.instances.set('default/web/2', { sessionId: 0, incarnation: 999, spec: {} });
     h.book.expire(session.sessionId);
     held = false;
@@ -332,7 +332,7 @@ describe('a session that has ended while it was cut off', () => {
     expect(h.book.held(session.sessionId)).toEqual(['default/web/1']);
   });
 
-  it('lets what the caller asked meanwhile decide about an instance', async () => {
+  it("gives the caller's queued operations precedence over restoring", async () => {
     let open = true;
     const a = h.member((request, at) => {
       if (open || request.open === undefined || request.open === null) return false;
@@ -361,7 +361,7 @@ describe('a session that has ended while it was cut off', () => {
     expect(session.size).toBe(2);
   });
 
-  it('is restored again where the new session ends before everything is back', async () => {
+  it('restores again if the new session expires during the restore', async () => {
     let drop = 0;
     const a = h.member((request, at) => {
       if (!isWrite(request) || drop === 0) return false;
@@ -383,7 +383,7 @@ describe('a session that has ended while it was cut off', () => {
 });
 
 describe('a process that was stopped for longer than the time to live', () => {
-  it('does not know whether it is registered, asks, and goes on with the session that still lives', async () => {
+  it('becomes uncertain, then continues if the session is still alive', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
@@ -396,7 +396,7 @@ describe('a process that was stopped for longer than the time to live', () => {
     expect(session.told).toMatchObject({ restored: [], lost: [], ended: [] });
   });
 
-  it('registers nothing blindly: it learns first that the session has ended, and who has its ids', async () => {
+  it('checks the session and the owners of its ids before registering again', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
@@ -410,7 +410,7 @@ describe('a process that was stopped for longer than the time to live', () => {
     expect(h.book.instances.get('default/web/1')?.incarnation).toBe(999);
   });
 
-  it('hears the answer that lies in its socket before it gives the member up', async () => {
+  it('reads a buffered response before timing out the member', async () => {
     const withheld: (() => void)[] = [];
     let withholds = false;
     const a = h.member((request, at) => {

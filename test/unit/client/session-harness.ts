@@ -68,7 +68,7 @@ class JumpClock implements Clock {
     this.#heldTurns = [];
   }
 
-  /** They are. */
+  /** Runs the held nextTurn callbacks. */
   releaseTurns(): void {
     const turns = this.#heldTurns ?? [];
     this.#heldTurns = undefined;
@@ -84,7 +84,7 @@ class JumpClock implements Clock {
   }
 }
 
-/** What one session told. */
+/** The events that a session reported. */
 export interface Told {
   readonly states: SessionState[];
   readonly lost: LostInstance[];
@@ -107,7 +107,7 @@ export class SessionHarness {
     return this.net.client(servers, { clock: this.clock, ...options });
   }
 
-  /** A session with the first of these members, and with the next ones where that fails. */
+  /** Opens a session that tries these members in order. */
   session(
     members: readonly FakeMember[],
     options: SessionOptions = {},

@@ -19,8 +19,8 @@ function isDueAfter(delayMs: number): boolean {
   return inMs >= delayMs && inMs < 2 * delayMs;
 }
 
-describe('coming back to the first member', () => {
-  it('is due later after each try that fails, and never beyond its bound', () => {
+describe('returning to the first member', () => {
+  it('backs off after each failure, up to the limit', () => {
     home.away();
     for (let delayMs = min; delayMs < max; delayMs *= 2) {
       expect(isDueAfter(delayMs)).toBe(true);
@@ -31,7 +31,7 @@ describe('coming back to the first member', () => {
     expect(isDueAfter(max)).toBe(true);
   });
 
-  it('is due later where the last stay was shorter than the least delay, and soon again after a longer one', () => {
+  it('backs off after a stay shorter than the minimum delay, and resets after a longer one', () => {
     home.arrived();
     expect(home.dueMs).toBe(Number.POSITIVE_INFINITY);
     clock.advance(min - 1);

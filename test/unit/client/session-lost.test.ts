@@ -13,8 +13,8 @@ afterEach(() => h.stop());
 const key = { namespace: 'default', service: 'web', id: '1' };
 const isWrite: (request: Parameters<Script>[0]) => boolean = ({ write }) => write !== undefined && write !== null;
 
-describe('what a session has lost', () => {
-  it('is told once, with who has it, and never taken back', async () => {
+describe('a lost instance', () => {
+  it('is reported once with the new incarnation, and never reclaimed', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
@@ -22,7 +22,7 @@ describe('what a session has lost', () => {
     const incarnation = h.book.revision;
     h.book.streams[0]?.send(notice, notice);
     await h.until(() => session.told.lost.length > 0, 'the loss');
-    // A new stream tells it again.
+    // A new stream repeats the notice.
     a.endStreams({ reason: 'NOT_SERVING' });
     await h.until(() => h.book.streams.length === 2, 'the next stream');
     await h.settled(session.register(web('2')), 'the registration');
@@ -30,13 +30,13 @@ describe('what a session has lost', () => {
     expect([session.size, h.book.instances.get('default/web/1')?.incarnation]).toEqual([1, incarnation]);
   });
 
-  it('is asked for where a notice does not say which incarnation it means', async () => {
+  it('is verified if the notice has no incarnation', async () => {
     const session = h.session([h.member()]);
     await h.settled(Promise.all([session.register(web('1')), session.register(web('2'))]), 'the registrations');
     h.book.streams[0]?.send(h.book.take('default/web/1', 'nobody'));
     await h.until(() => session.told.lost.length > 0, 'the loss');
     expect(session.told.lost).toEqual([{ key, cause: 'deregistered', incarnation: 0 }]);
-    // It was there again when the notice came: the member that told was behind.
+    // A stale notice from a lagging member: the instance is registered again.
     h.book.streams[0]?.send({ lost: { key: { ...key, id: '2' }, cause: 2 } });
     const writes = h.book.writes.length;
     await h.until(() => h.book.writes.length > writes, 'the question');
@@ -46,15 +46,15 @@ describe('what a session has lost', () => {
   });
 
   it.each([
-    ['overtakes the answer', 'another', true],
-    ['overtakes the answer', 'nobody', true],
+    ['overtakes the response', 'another', true],
+    ['overtakes the response', 'nobody', true],
     ['is older than the registration', 'another', false],
     ['is older than the registration', 'nobody', false],
-  ] as const)('is told right where the notice %s (taken by %s)', async (_, by, isLater) => {
+  ] as const)('is reported correctly if the notice %s (taken by %s)', async (_, by, isLater) => {
     let seen = 0;
     const a = h.member((request, at) => {
       if (!isWrite(request) || seen++ !== 1) return false;
-      // The second registration: something happened to the id right before or right behind it.
+      // The second registration: something happened to the id right before or right after it.
       const before = isLater ? undefined : h.book.take('default/web/1', by);
       const answers = at.carryOut(request);
       at.send(before ?? h.book.take('default/web/1', by), ...answers);
@@ -70,7 +70,7 @@ describe('what a session has lost', () => {
     expect(session.size).toBe(isLater ? 2 : 3);
   });
 
-  it('is found out by asking for each instance where more was lost than can be told', async () => {
+  it('is detected by verifying all instances if the notices overflow', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(Promise.all(['1', '2', '3'].map((id) => session.register(web(id)))), 'the registrations');
@@ -86,11 +86,11 @@ describe('what a session has lost', () => {
     expect([session.size, h.book.held(session.sessionId)]).toEqual([1, ['default/web/3']]);
   });
 
-  it('is found out for the instance of a write whose answer came with the next stream', async () => {
+  it("is detected if its write's response arrives on the next stream", async () => {
     let seen = 0;
     const a = h.member((request, at) => {
       if (!isWrite(request) || seen++ !== 1) return false;
-      // The write took effect, and another process took the instance before the answer arrived.
+      // The write took effect, and another process took the instance before the response arrived.
       at.carryOut(request);
       h.book.take('default/web/2', 'another');
       for (const record of h.book.sessions.values()) {
@@ -109,8 +109,8 @@ describe('what a session has lost', () => {
   });
 });
 
-describe('a session that is taken', () => {
-  it('ends where another process goes on with it on the present stream', async () => {
+describe('a session that gets SESSION_TAKEN', () => {
+  it('ends if the error is on its current stream', async () => {
     const session = h.session([h.member(), h.member()]);
     await h.settled(session.register(web('1')), 'the registration');
     const pending = session.register(web('2'));
@@ -121,7 +121,7 @@ describe('a session that is taken', () => {
     expect([h.book.opens.length, h.clock.timers]).toEqual([1, 0]);
   });
 
-  it('goes on where only the stream that it has left itself is', async () => {
+  it('continues if the error is on an abandoned stream', async () => {
     let silent = false;
     const a = h.member(() => silent);
     const b = h.member();

@@ -29,7 +29,7 @@ async function registered(session: Session, id: string): Promise<void> {
 }
 
 describe('a session whose member is about to stop', () => {
-  it('opens its next stream beside the present one, and writes all the while', async () => {
+  it('opens the next stream in parallel and keeps writing', async () => {
     let held: (() => void) | undefined;
     const a = h.member();
     const b = h.member((request, at) => {
@@ -51,7 +51,7 @@ describe('a session whose member is about to stop', () => {
     expect(session.told).toMatchObject({ states: ['live'], trouble: [], lost: [], restored: [], ended: [] });
   });
 
-  it('asks the others in turn where one is not there', async () => {
+  it('tries the other members in turn if one is unreachable', async () => {
     const a = h.member();
     const b = h.member();
     const c = h.member();
@@ -63,7 +63,7 @@ describe('a session whose member is about to stop', () => {
     expect(session.told.trouble).toEqual([]);
   });
 
-  it('waits 300 ms for one that is silent, while there is a third', async () => {
+  it('waits only 300 ms for an unresponsive member if there is a third', async () => {
     const a = h.member();
     const b = h.member((request) => isOpen(request));
     const c = h.member();
@@ -77,7 +77,7 @@ describe('a session whose member is about to stop', () => {
     expect(session.told.trouble).toEqual([]);
   });
 
-  it('has a write applied once that was under way when it went', async () => {
+  it('applies a write in flight during the move exactly once', async () => {
     let swallowed = 0;
     const a = h.member((request, at) => {
       if (!isWrite(request) || swallowed > 0) return false;
@@ -92,7 +92,7 @@ describe('a session whose member is about to stop', () => {
     expect([answer.replaced, h.book.revision, b.openStreams]).toEqual([false, answer.incarnation, 1]);
   });
 
-  it('is not lost where the next member has it already, and has not said so', async () => {
+  it('survives if the next member has taken over but not yet responded', async () => {
     let silent = true;
     const a = h.member();
     const b = h.member((request, at) => {
@@ -112,7 +112,7 @@ describe('a session whose member is about to stop', () => {
     expect(session.size).toBe(2);
   });
 
-  it('is ended where it was closed on the way', async () => {
+  it('ends if closed during the move', async () => {
     const a = h.member();
     const b = h.member((request) => isOpen(request));
     const session = h.session([a, b]);
@@ -137,7 +137,7 @@ describe('a session that had to leave its first member', () => {
     return { session, again, leftMs };
   }
 
-  it('comes back after 5 to 10 s, without a break', async () => {
+  it('returns after 5 to 10 s without interruption', async () => {
     const b = h.member();
     const { session, again, leftMs } = await driven(h.member(), [b]);
     await h.until(() => again.openStreams === 1 && b.openStreams === 0, 'the session is back');
@@ -147,7 +147,7 @@ describe('a session that had to leave its first member', () => {
     expect(session.told.trouble).toHaveLength(1);
   });
 
-  it('stays where that one does not take it, and tries again later each time', async () => {
+  it('stays and backs off if the first member rejects it', async () => {
     const tries: number[] = [];
     const b = h.member();
     const { session } = await driven(h.member(), [b], (request, at) => {
@@ -164,8 +164,8 @@ describe('a session that had to leave its first member', () => {
   });
 });
 
-describe('many sessions that come back to a silent member', () => {
-  it('try it sixteen at a time, and hold up no session that has none', async () => {
+describe('many sessions returning to an unresponsive member', () => {
+  it('try sixteen at a time, without delaying disconnected sessions', async () => {
     const b = h.member();
     const a = h.member();
     const client = h.client([a.address, b.address]);
@@ -185,8 +185,8 @@ describe('many sessions that come back to a silent member', () => {
   });
 });
 
-describe('a write that a member does not answer', () => {
-  it('goes to another member after 3 s, though this one answers signs of life', async () => {
+describe('a write without a response', () => {
+  it('moves to another member after 3 s, even if pings succeed', async () => {
     const a = h.member(isWrite);
     const b = h.member();
     const session = h.session([a, b], { ttlMs: 30_000 });
@@ -198,7 +198,7 @@ describe('a write that a member does not answer', () => {
     expect(session.told.trouble[0]?.message).toMatch(/left a write without an answer for 3\d\d\d ms/);
   });
 
-  it('is waited for longer each time where every member takes as long', async () => {
+  it('gets a longer timeout each time if all members are slow', async () => {
     const sentMs: number[] = [];
     const late: Script = (request) => {
       if (!isWrite(request) || sentMs.length >= 3) return false;
@@ -211,7 +211,7 @@ describe('a write that a member does not answer', () => {
     expect([second - first >= 3_000, third - second >= 6_000]).toEqual([true, true]);
   });
 
-  it('waits for the only member there is', async () => {
+  it('keeps waiting if there is only one member', async () => {
     let swallowed: (() => void) | undefined;
     const a = h.member((request, at) => {
       if (!isWrite(request)) return false;

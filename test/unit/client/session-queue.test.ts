@@ -14,7 +14,7 @@ function operation(id: string, specBytes = 10): Operation {
 }
 
 describe('the queue of a session', () => {
-  it('takes operations up to its bounds, those that are sent and not answered included', () => {
+  it('accepts operations up to its limits, counting those in flight', () => {
     const queue = new SessionQueue(bounds);
     for (let i = 0; i < 3; i++) queue.push(operation(String(i)));
     expect(() => queue.assertRoom(10, 1)).not.toThrow();
@@ -27,7 +27,7 @@ describe('the queue of a session', () => {
     expect(() => queue.assertRoom(bounds.bytesMax, 0)).not.toThrow();
   });
 
-  it('fills a write up to its bounds, and sends alone what is larger', () => {
+  it('fills a write up to its limits, and sends an oversized operation alone', () => {
     const queue = new SessionQueue({ ...bounds, operationsMax: 100, bytesMax: 10_000 });
     for (let i = 0; i < 4; i++) queue.push(operation(`s${i}`));
     queue.push(operation('l1', 80));
@@ -38,7 +38,7 @@ describe('the queue of a session', () => {
     expect([queue.size, queue.takeWrite()]).toEqual([0, []]);
   });
 
-  it('counts what it says of a write into the bytes of the message', () => {
+  it('includes framing in the size of a write', () => {
     const queue = new SessionQueue({
       operationsMax: 1_000,
       bytesMax: 10_000_000,
@@ -48,13 +48,13 @@ describe('the queue of a session', () => {
     for (let i = 0; i < 900; i++) queue.push(operation(String(i), 10 + (i % 110)));
     for (let taken = queue.takeWrite(); taken.length > 0; taken = queue.takeWrite()) {
       const bytes = encodedWrite(2 ** 40, taken);
-      // The number of the write, and the frame around it.
+      // Allow for the sequence number and the outer frame.
       expect(bytes.length).toBeLessThanOrEqual(5_000 + 16);
       expect(v1.SessionRequest.decode(bytes).write?.operations).toHaveLength(taken.length);
     }
   });
 
-  it('gives every operation once, one of an instance a write, each instance in its order', () => {
+  it('returns each operation once, in order per instance, and one per instance per write', () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('push' as const), key: fc.nat(4) }),
       fc.record({ kind: fc.constant('take' as const), again: fc.boolean() }),

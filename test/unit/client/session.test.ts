@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => h.stop());
 
 describe('a session', () => {
-  it('registers, changes and removes instances over one stream, and says what it holds', async () => {
+  it('registers, updates and deregisters over one stream, and tracks its instances', async () => {
     const a = h.member();
     const session = h.session([a]);
     expect([session.state, session.sessionId, session.remainingMs]).toEqual(['connecting', 0, undefined]);
@@ -34,7 +34,7 @@ describe('a session', () => {
     expect(session.told.states).toEqual(['live']);
   });
 
-  it('gives an endpoint without a name the one that members choose', async () => {
+  it("gives an unnamed endpoint the members' default name", async () => {
     const session = h.session([h.member()]);
     const endpoints = [{ address: '127.0.0.1', port: 80 }];
     await h.settled(session.register({ service: 'web', id: '1', endpoints }), 'the registration');
@@ -44,7 +44,7 @@ describe('a session', () => {
     await expect(nowhere).rejects.toThrow('instance.endpoints[0].address: is missing');
   });
 
-  it('rejects what is refused with the reason of the member', async () => {
+  it("rejects a call with the member's reason", async () => {
     const session = h.session([h.member()]);
     expect(await h.failureOf(session.update(web('1')))).toMatchObject({
       reason: 'UNKNOWN_INSTANCE',
@@ -57,7 +57,7 @@ describe('a session', () => {
     expect(await h.failureOf(session.update(web('1')))).toMatchObject({ reason: 'SUPERSEDED' });
   });
 
-  it('sends calls of one turn in one write, those of one instance in writes of their own, in order', async () => {
+  it('batches the calls of one turn, but sends those for the same instance in successive writes', async () => {
     const session = h.session([h.member()]);
     const calls = [
       session.register(web('1')),
@@ -102,7 +102,7 @@ describe('a session', () => {
     expect([most, session.size]).toEqual([1, 2_800]);
   });
 
-  it('gives a sign of life within every third of the time to live, and counts from its sending', async () => {
+  it('pings at least every third of the TTL, and counts the TTL from the send time', async () => {
     const session = h.session([h.member()]);
     await h.until(() => session.state === 'live', 'the session');
     for (let seen = h.book.pings; seen < 4; seen = h.book.pings) {
@@ -115,7 +115,7 @@ describe('a session', () => {
     expect(session.told.states).toEqual(['live']);
   });
 
-  it('refuses what cannot be sent, before it is sent', async () => {
+  it('rejects invalid arguments before sending', async () => {
     const client = h.client(['127.0.0.1:1']);
     expect(() => client.openSession({ ttlMs: 999 })).toThrow(/ttlMs: is 999/);
     expect(() => client.openSession({ ttlMs: 86_400_001 })).toThrow(/ttlMs/);
@@ -131,7 +131,7 @@ describe('a session', () => {
     expect(await h.failureOf(session.register(web('1'), { timeoutMs: 0 }))).toMatchObject({ field: 'timeoutMs' });
   });
 
-  it('rejects a call that is not answered in time, and says whether it may have applied', async () => {
+  it('rejects a call on timeout, and reports whether it may have been applied', async () => {
     const a = h.member((request) => request.write !== undefined && request.write !== null);
     const session = h.session([a]);
     const sent = h.failureOf(session.register(web('1'), { timeoutMs: 300 }));
@@ -141,7 +141,7 @@ describe('a session', () => {
     expect(await sent).toMatchObject({ reason: 'TIMEOUT', mayHaveApplied: true });
   });
 
-  it('drops the operation that a member cannot read, and carries the others out', async () => {
+  it('drops an invalid operation and executes the others', async () => {
     const a = h.member((request, at) => {
       const bad = (request.write?.operations ?? []).findIndex(({ register }) => register?.instance?.version === 'bad');
       if (bad === -1) return false;
@@ -164,7 +164,7 @@ describe('a session', () => {
     expect(session.told).toMatchObject({ lost: [], ended: [] });
   });
 
-  it('says that it leaves before it closes a stream, so that nobody takes that for its end', async () => {
+  it('sends leave before closing a stream, so that the session stays open', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
@@ -173,7 +173,7 @@ describe('a session', () => {
     expect(h.book.held(h.book.instances.get('default/web/1')?.sessionId ?? 0)).toEqual(['default/web/1']);
   });
 
-  it('finds the operation at fault one by one where the member does not name it', async () => {
+  it('sends operations one by one if the member does not identify the invalid one', async () => {
     const a = h.member((request, at) => {
       const operations = request.write?.operations ?? [];
       if (!operations.some(({ register }) => register?.instance?.version === 'bad')) return false;
@@ -189,8 +189,8 @@ describe('a session', () => {
   });
 });
 
-describe('the end of a session', () => {
-  it('carries out what was asked, deregisters everything and waits for it on close', async () => {
+describe('closing a session', () => {
+  it('finishes pending calls, deregisters all instances and waits for confirmation', async () => {
     const session = h.session([h.member()]);
     await h.settled(session.register(web('1')), 'the registration');
     const { sessionId } = session;
@@ -206,7 +206,7 @@ describe('the end of a session', () => {
     expect(h.clock.timers).toBe(0);
   });
 
-  it('ends at once where no session was opened yet', async () => {
+  it('is immediate if the session is not open yet', async () => {
     const session = h.session([h.member(() => true)]);
     const call = h.failureOf(session.register(web('1')));
     await session.close();
@@ -214,19 +214,19 @@ describe('the end of a session', () => {
     expect(session.told.ended).toEqual([undefined]);
   });
 
-  it('closes over the next member where its own breaks or falls silent behind the half-close', async () => {
+  it('fails over if the member fails or times out after the half-close', async () => {
     const a = h.member();
     const b = h.member();
     const session = h.session([a, b]);
     await h.settled(session.register(web('1')), 'the registration');
-    // The half-close finds nobody.
+    // The member ignores the half-close.
     h.book.streams[0]?.stream.removeAllListeners('end');
     const { sessionId } = session;
     await h.settled(session.close(), 'the end');
     expect([h.book.closed, h.book.instances.size, b.streams]).toEqual([[sessionId], 0, 1]);
   });
 
-  it('is over where the session had ended before', async () => {
+  it('succeeds if the session has already expired', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
@@ -235,7 +235,7 @@ describe('the end of a session', () => {
     expect([session.told.ended, session.told.lost, h.book.opens.length]).toEqual([[undefined], [], 1]);
   });
 
-  it('is given up at its deadline', async () => {
+  it('fails at the deadline', async () => {
     const a = h.member();
     const session = h.session([a]);
     await h.settled(session.register(web('1')), 'the registration');
@@ -246,7 +246,7 @@ describe('the end of a session', () => {
     expect(h.clock.timers).toBe(0);
   });
 
-  it('deregisters nothing when it is abandoned, nor when the client is closed', async () => {
+  it('through abandon or client.close deregisters nothing', async () => {
     const a = h.member();
     const client = h.client([a.address]);
     const left = h.open(client);
@@ -268,14 +268,14 @@ describe('the end of a session', () => {
 });
 
 describe('many sessions', () => {
-  it('live for 10 s each unless something else is said', async () => {
+  it('have a default TTL of 10 s', async () => {
     const a = h.member();
     h.client([a.address]).openSession();
     await h.until(() => h.book.opens.length === 1, 'the opening');
     expect(h.book.opens[0]).toMatchObject({ ttlMs: 10_000, sessionId: 0, attachment: 0 });
   });
 
-  it('go over as many connections as they need, which end with them', async () => {
+  it('open connections as needed, and close them afterwards', async () => {
     const a = h.member();
     const client = h.client([a.address]);
     const sessions = Array.from({ length: 250 }, () => h.open(client));
@@ -289,7 +289,7 @@ describe('many sessions', () => {
     await h.until(() => a.openStreams === 0, 'all streams end');
   });
 
-  it('open 256 at a time, and the next as soon as one is answered or gives up', async () => {
+  it('open at most 256 at a time, starting the next when a slot is free', async () => {
     const held: (() => void)[] = [];
     const a = h.member((request, at) => {
       if (request.open === undefined || request.open === null || held.length > 300) return false;
@@ -310,7 +310,7 @@ describe('many sessions', () => {
     await h.until(() => sessions.filter(({ state }) => state === 'live').length === 290, 'all that were not abandoned');
   });
 
-  it('are refused above 10,000', () => {
+  it('are rejected above 10,000', () => {
     const client = h.client(['127.0.0.1:1']);
     for (let i = 0; i < 10_000; i++) client.openSession();
     expect(() => client.openSession()).toThrow(/at most 10000/);

@@ -15,8 +15,8 @@ afterEach(() => net.stop());
 const member = (...script: Parameters<typeof watches>): FakeMember => net.member(watches(...script));
 const client = (...servers: readonly string[]): RollcallClient => net.client(servers);
 
-describe('acknowledgements of a watch', () => {
-  it('say what the reader has come back from, not what is in its hands, at most every 100 ms', async () => {
+describe('watch acknowledgements', () => {
+  it('cover only batches that the reader has finished, at most every 100 ms', async () => {
     const acks: [number, number][] = [];
     let go: () => void = () => undefined;
     const a = member(
@@ -47,7 +47,7 @@ describe('acknowledgements of a watch', () => {
     await next;
   });
 
-  it('follow progress that the reader is not told, once it waits', async () => {
+  it('include hidden progress once the reader is waiting', async () => {
     const acks: [number, number][] = [];
     const a = member(
       (_, send) => {
@@ -64,7 +64,7 @@ describe('acknowledgements of a watch', () => {
     expect(acks.at(-1)).toEqual([1, 8]);
   });
 
-  it('say nothing on a new stream of what it has not brought, nor where they are not wanted', async () => {
+  it('on a new stream cover only revisions received on it', async () => {
     const first: [number, number][] = [];
     const second: [number, number][] = [];
     let more: () => void = () => undefined;
@@ -93,7 +93,7 @@ describe('acknowledgements of a watch', () => {
     expect(second).toEqual([[2, 9]]);
   });
 
-  it('are not said where they are not wanted, nor for a watch that ends with its snapshot', async () => {
+  it('are not sent if disabled or for a one-shot watch', async () => {
     const acks: [number, number][] = [];
     const a = member(
       (_, send) => {

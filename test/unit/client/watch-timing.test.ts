@@ -27,7 +27,7 @@ const member = (...script: Parameters<typeof watches>): FakeMember => net.member
 const client = (...servers: readonly string[]): RollcallClient => net.client(servers);
 
 describe('a watch', () => {
-  it('puts the parts of a batch together before it delivers it', async () => {
+  it('assembles a multipart batch before delivering it', async () => {
     let finish: () => void = () => undefined;
     const a = member((_, send) => {
       send({ ...snapshot(5, '1'), more: true });
@@ -47,7 +47,7 @@ describe('a watch', () => {
     expect((await first)[0]?.events).toHaveLength(3);
   });
 
-  it('does not run in circles between members that break each stream behind a batch', async () => {
+  it('backs off if members break every stream after one batch', async () => {
     const breaking = (create: Create, send: (response: Response) => void): void => {
       const from = create.resumeRevision ?? 0;
       send(from === 0 ? snapshot(1) : delta(from, from + 1, put('x', from + 1)));
@@ -59,7 +59,7 @@ describe('a watch', () => {
     expect(net.clock.monotonicMs() - startMs).toBeGreaterThan(200);
   });
 
-  it('tells what a member said, and not that another address refused, where no batch comes in time', async () => {
+  it("prefers a member's error to a refused connection when the first batch times out", async () => {
     const refusal = { kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'NO_LEADER', errorMessage: 'none leads' };
     const creates: Create[] = [];
     const a = member((_, send) => {
@@ -74,7 +74,7 @@ describe('a watch', () => {
     expect(trouble).toEqual(['NO_LEADER', 'UNREACHABLE']);
   });
 
-  it('fails where nothing comes in time, with the last trouble, and at once where nobody listens', async () => {
+  it('times out with the last error, and fails fast if no member is listening', async () => {
     const silent = member(() => undefined);
     await expect(client(silent.address).watch({ firstBatchTimeoutMs: 30 }).next()).rejects.toMatchObject({
       code: 'DEADLINE_EXCEEDED',
@@ -88,7 +88,7 @@ describe('a watch', () => {
     await expect(fast.watch().next()).rejects.toMatchObject({ reason: 'UNREACHABLE' });
   });
 
-  it('stays where it hears nothing because nothing changes', async () => {
+  it('stays on its member while idle', async () => {
     const one = member(({ progressIntervalMs = 0 }, send) => {
       const kind = K.WATCH_BATCH_KIND_PROGRESS;
       net.clock.setTimer(progressIntervalMs ?? 0, () => send({ kind, fromRevision: 5, toRevision: 6 }));

@@ -19,12 +19,12 @@ describe('cluster-configs/gateway.yaml', () => {
   it('has every key at its default', () => {
     const config = configOf(minimal);
     expect(configOf(sample)).toEqual(config);
-    // A text in the file, host and port in the configuration.
+    // The file has a string where the parsed configuration has a host and port.
     const whole = { ...config, listen: '', callers: '' };
     expect(pathsIn({ ...(parse(sample) as object), callers: '' }).toSorted()).toEqual(pathsIn(whole).toSorted());
   });
 
-  it('says the default of each key', () => {
+  it('documents the default of each key', () => {
     const lines = [...sample.matchAll(/Default: (.+)\n *(\w+): (.+)$/gm)];
     const wrong = lines.filter(([, shown = '', name, value = '']) => {
       return name !== 'anonymous' && JSON.stringify(parse(shown)) !== JSON.stringify(parse(value));
@@ -55,7 +55,7 @@ it.each([
   [`${minimal}tls: { key: a }\n`, 'gateway.yaml:3: tls: needs both certificate and key'],
   [`${minimal}listens: a\n`, /^gateway\.yaml:3: listens: is not a configuration key; .*listen/],
   ['anonymous: true\nservices: { web: { policy: consistent-hash } }\n', /policy: is "consistent-hash"; write one of/],
-])('a mistake in the configuration of a gateway is told with its line: %j', (text, message) => {
+])('reports a configuration error with its line: %j', (text, message) => {
   let problems: readonly string[] = [];
   try {
     configOf(text);

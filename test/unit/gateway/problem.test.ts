@@ -8,9 +8,6 @@ it.each([
   ['FAILED_PRECONDITION', 'SUPERSEDED', 409],
   ['ABORTED', 'CHANGED_MEANWHILE', 409],
   ['UNAVAILABLE', 'NO_LEADER', 503],
-] as const)(
-  'a registration refused with %s has the status that callers of the gateway know',
-  (code, reason, status) => {
-    expect(problemOfRegistry(new ClientError(code, reason, 'refused')).status).toBe(status);
-  },
-);
+] as const)("maps the registry error %s to the gateway's HTTP status", (code, reason, status) => {
+  expect(problemOfRegistry(new ClientError(code, reason, 'refused')).status).toBe(status);
+});

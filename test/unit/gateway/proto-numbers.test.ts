@@ -9,7 +9,7 @@ it('a long integer stays a number in a field that takes any JSON', () => {
   expect(toJson(StructSchema, struct)).toEqual(JSON.parse(text));
 });
 
-it('a long integer loses no digit in a field of 64 bits', () => {
+it('a long integer keeps its precision in a 64-bit field', () => {
   const text = '{"positive_int_value":12345678901234567890,"doubleValue":0.50000000000000000000}';
   const option = fromJson(UninterpretedOptionSchema, parseForProto(text, UninterpretedOptionSchema));
   expect([option.positiveIntValue, option.doubleValue]).toEqual([12_345_678_901_234_567_890n, 0.5]);

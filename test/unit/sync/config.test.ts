@@ -16,7 +16,7 @@ it('the example has every key of a registry, with its default', () => {
   expect(Object.keys(registries.consul)).toEqual(Object.keys(syncSchema.shape.registries.valueType.shape));
 });
 
-it('files are relative to the configuration, and a pod brings its own', () => {
+it('paths are relative to the configuration file, with in-cluster defaults for Kubernetes', () => {
   expect(configOf('kind: consul, url: "https://c", tokenFile: t').registries).toMatchObject([{ tokenFile: '/etc/t' }]);
   expect(configOf('kind: kubernetes').registries).toMatchObject([
     { url: 'https://kubernetes.default.svc', ca: '/var/run/secrets/kubernetes.io/serviceaccount/ca.crt' },
@@ -36,7 +36,7 @@ it.each([
   ['kind: zookeeper, url: "zk://z:2181"', /write host:port of each/],
   ['kind: zookeeper, url: "z:2181", scope: services/', /scope.* is not a path/],
   ['kind: etcd, url: "http://e", tokenFile: t', /tokenFile.* has no effect for etcd/],
-])('%s is refused with its key and the next step', (registry, message) => {
+])('%s is rejected with its key and advice', (registry, message) => {
   expect(() => configOf(registry)).toThrow(message);
 });
 
@@ -60,7 +60,7 @@ it('a list has at most 10,000 services', () => {
   expect(() => configOf(listing(10_001))).toThrow('has more than 10000 names');
 });
 
-it('a status that others have written gives nothing, or fields of the right types', () => {
+it('a malformed status parses to undefined or to correctly typed fields', () => {
   expect(['', 'null', '[]', '{"kind": 1}'].map((text) => statusIn('a', text))).toEqual([
     undefined,
     undefined,

@@ -16,7 +16,7 @@ const { InstanceSpec, InstanceView } = rollcall.v1;
 const naming = { name: 'there', service: 'web', from: 'Web' };
 const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
 
-it('members take the copy of any original, and give back the same', () => {
+it('the copy of any original is accepted by members and round-trips', () => {
   const short = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('', '\ud800', '__proto__', '7', 'a-2', 'a'));
   const text = fc.oneof(
     { arbitrary: short, weight: 5 },
@@ -58,12 +58,12 @@ it('members take the copy of any original, and give back the same', () => {
   );
 });
 
-it('an original that nobody could call is left out with the reason', () => {
+it('an original with an unusable address is skipped with a reason', () => {
   const copy = copyInRollcall({ id: '1', status: 'up', endpoints: [{ ...endpoint, address: '0.0.0.0' }] }, naming);
   expect(copy).toMatchObject({ reason: expect.stringMatching(/^its address is "0.0.0.0", which nobody can/) });
 });
 
-it('a copy does not count beside an original at its address, for members and for clients', () => {
+it('members and clients ignore a copy if an original has the same address', () => {
   const viewOf = (id: string, more: object) => ({
     spec: toSpec({ service: 'web', id, endpoints: [endpoint], ...more }),
     meta: { incarnation: 5, createRevision: 5, modifyRevision: 5 },

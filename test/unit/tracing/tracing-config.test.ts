@@ -9,7 +9,7 @@ it.each([
 });
 
 it.each(['127.0.0.1:4318', 'grpc://user:secret@collector', 4318])(
-  'refuses the endpoint %s, and hides it',
+  'rejects the endpoint %s without echoing it',
   (endpoint) => {
     const messages = tracingSchema.safeParse({ endpoint }).error?.issues.map(({ message }) => message);
     expect(messages).toEqual(['is no address of a collector; write it as "http://127.0.0.1:4318"']);
@@ -19,7 +19,7 @@ it.each(['127.0.0.1:4318', 'grpc://user:secret@collector', 4318])(
 it.each([
   ['samplePercent', [0, 0.5, 100], [-0.1, 100.1, Number.NaN, '5']],
   ['callsPerSecondMax', [1, 100_000], [0, 100_001, 1.5]],
-])('%s takes %j, and not %j', (key, good, bad) => {
+])('%s accepts %j and rejects %j', (key, good, bad) => {
   const isTaken = (value: unknown): boolean => tracingSchema.safeParse({ [key]: value }).success;
   expect([...good, ...bad].filter(isTaken)).toEqual(good);
 });

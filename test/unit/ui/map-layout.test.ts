@@ -1,28 +1,28 @@
 import { expect, it } from 'vitest';
 import { boxHeight, boxWidth, layOut } from '../../../src/ui/map-layout.ts';
 
-/** 'ab' is an arrow from a to b. */
+/** 'ab' is an edge from a to b. */
 function laidOut(...pairs: readonly string[]) {
   const links = pairs.map((pair) => ({ from: pair.charAt(0), to: pair.charAt(1) }));
   return layOut([...new Set(links.flatMap(({ from, to }) => [from, to]))].sort(), links);
 }
 
-it('puts callers left of what they call', () => {
+it('places callers to the left of their targets', () => {
   const { boxes } = laidOut('cb', 'ba', 'ca');
   expect(boxes.map(({ name }) => name)).toEqual(['c', 'b', 'a']);
   expect(new Set(boxes.map(({ x }) => x)).size).toBe(3);
 });
 
-it('does not cross arrows that need not cross', () => {
+it('avoids unnecessary edge crossings', () => {
   const order = laidOut('ab', 'ac', 'bz', 'cy').boxes.map(({ name }) => name);
   expect(['abczy', 'acbyz']).toContain(order.join(''));
 });
 
-it('turns back the arrow of a cycle that leads to where calls come in', () => {
+it("points a cycle's back edge towards the entry point", () => {
   expect(laidOut('ab', 'bc', 'cb').boxes.map(({ name }) => name)).toEqual(['a', 'b', 'c']);
 });
 
-it('leaves no empty space between parts', () => {
+it('leaves no empty space between components', () => {
   expect(laidOut('ab', 'cb', 'db', 'ef', 'eg', 'eh', 'ij').height).toBeLessThan(7 * boxHeight);
 });
 

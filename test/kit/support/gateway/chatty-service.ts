@@ -38,7 +38,7 @@ export class ChattyService {
   port = 0;
   /** Metadata of each call. */
   readonly seen: grpc.Metadata[] = [];
-  /** Of those that hang. */
+  /** The number of hanging calls that were cancelled. */
   cancelled = 0;
   chatsLeft = 0;
   hanging = 0;
@@ -81,7 +81,7 @@ export class ChattyService {
         call.on('data', ([number = 0]: Buffer) => (sum += number)).on('end', () => answer(null, Buffer.from([sum])));
       },
       chat: (call: grpc.ServerDuplexStream<Buffer, Buffer>) => {
-        // grpc-js says it of some finished calls as well.
+        // grpc-js also emits this for some finished calls.
         call.on('cancelled', () => this.chatsLeft++);
         call.on('data', (part: Buffer) => call.write(part)).on('end', () => call.end());
       },
@@ -103,7 +103,7 @@ export class ChattyService {
     });
   }
 
-  /** Takes no new calls; resolves once the others have ended. */
+  /** Accepts no new calls; resolves once the others have ended. */
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.tryShutdown(() => resolve());

@@ -19,23 +19,23 @@ import type { Network } from '../../../../src/daemon/net/targets.ts';
 import { PickedService } from '../../doubles/picked-service.ts';
 
 export interface TestGatewayOptions {
-  /** Of instances on this machine. */
+  /** The ports of local instances. */
   readonly ports: readonly number[];
   /** Default `http`. */
   readonly protocol?: string;
   readonly timeoutMs?: number | undefined;
   readonly clock?: Clock;
-  /** For the time limits of calls over HTTP. */
+  /** The clock for HTTP timeouts. */
   readonly callClock?: Clock;
   readonly certificate?: CertificateFiles;
-  /** Of the service. */
+  /** The service's rate limit. */
   readonly callsPerSecond?: number;
   readonly anonymous?: boolean;
   readonly trustedProxies?: readonly Network[];
   readonly allowedOrigins?: readonly string[];
-  /** What instances get as `Host`. */
+  /** The `Host` header sent to instances. */
   readonly host?: string;
-  /** Of its gRPC messages. */
+  /** The service's gRPC message types. */
   readonly types?: FileRegistry;
 }
 

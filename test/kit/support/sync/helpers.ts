@@ -30,7 +30,7 @@ export interface Heard {
   readonly body: string;
 }
 
-/** A server until the test ends. An answer other than undefined is sent as JSON. */
+/** Runs a server until the test ends. A result other than undefined is sent as JSON. */
 export async function serve(answer: (heard: Heard, response: ServerResponse) => unknown): Promise<string> {
   const server = createServer((request, response) => {
     void text(request).then((body) => {
@@ -47,7 +47,7 @@ export async function serve(answer: (heard: Heard, response: ServerResponse) => 
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Follows a source until the test ends. The function resolves with the next news that names a service, or a list. */
+/** Follows a source until the test ends. The function resolves to the next list or non-empty update. */
 export function follow(source: Source): () => Promise<News> {
   const end = new AbortController();
   onTestFinished(() => end.abort());

@@ -45,10 +45,10 @@ function attributesOf({ attributes }: Attributed): Record<string, unknown> {
   return Object.fromEntries(attributes.map(({ key, value }) => [key, plain(value)]));
 }
 
-/** Takes OTLP over HTTP. */
+/** Receives OTLP over HTTP. */
 export class Collector {
   readonly spans: SeenSpan[] = [];
-  /** Of its answers; 0: it never answers. */
+  /** The response status; 0: never responds. */
   status = 200;
   requests = 0;
   url = '';
@@ -71,7 +71,7 @@ export class Collector {
     this.#server.close().closeAllConnections();
   }
 
-  /** One line for each span of a trace, below its parent. Those of one parent are in the order of their texts. */
+  /** Renders a trace as a tree, one line per span. Siblings are sorted by their text. */
   tree(trace: string, parent = '', indent = ''): string[] {
     const children = this.spans.filter((span) => span.trace === trace && span.parent === parent);
     const branches = children.map(({ id, name, service }) => [
