@@ -222,7 +222,7 @@ describe('key history', () => {
     expect([unknown.exitCode, unknown.stderr]).toEqual([exitCodes.notFound, expect.stringContaining('no key nix in')]);
     await told('set', 'web/a', '1');
     expect((await config('rollback', 'web/a', '--to', '9')).stderr).toMatch(
-      /has no value of version 9; known are 1\nnext: see all versions: `rollcall config history web\/a`\n$/,
+      /has no value of version 9; available versions: 1\nnext: see all versions: `rollcall config history web\/a`\n$/,
     );
   });
 

@@ -77,9 +77,9 @@ describe('an imported token', () => {
     ['', 'has 0 characters'],
     ['x'.repeat(31), 'has 31 characters'],
     ['x'.repeat(1_025), 'has 1025 characters'],
-    [`${randomUUID()} ${randomUUID()}`, 'holds a space'],
+    [`${randomUUID()} ${randomUUID()}`, 'contains a space'],
     [`${randomUUID()}\n${randomUUID()}\n`, 'a line break'],
-    [`\u00e4${randomUUID()}`, 'another character'],
+    [`\u00e4${randomUUID()}`, 'another invalid character'],
     ['x'.repeat(20_000), 'more than 16 KiB'],
   ])('is rejected if it is weak or malformed: %j', async (text, problem) => {
     const { exitCode, stderr } = await cliWith(text, 'token', 'create', 'bad', '--file', '-');

@@ -62,7 +62,7 @@ describe('the configuration of a member with an IPv6 address', () => {
     const text = readFileSync(file, 'utf8').replace('peer: "[::]:7401"', 'peer: 0.0.0.0:7401');
     writeFileSync(file, text);
     const { stderr, stdout } = await cli('check', file);
-    expect(stdout + stderr).toContain('listen.peer: is 0.0.0.0:7401, which takes IPv4 alone');
+    expect(stdout + stderr).toContain('listen.peer: is 0.0.0.0:7401, which is IPv4 only');
   });
 });
 

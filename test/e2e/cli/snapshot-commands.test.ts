@@ -143,7 +143,7 @@ describe('rollcall snapshot inspect and verify', () => {
     expect(await verify(Buffer.from('services: []\n'))).toMatch(
       /byte 0: is not a backup of Rollcall\nnext: name a file/,
     );
-    expect(await verify(Buffer.concat([good, Buffer.from('x')]))).toContain('goes on after its trailer');
+    expect(await verify(Buffer.concat([good, Buffer.from('x')]))).toContain('has extra data after its trailer');
     for (const at of [12, Math.floor(good.length / 2), good.length - 10]) {
       const flipped = Buffer.from(good);
       flipped[at] = (flipped[at] ?? 0) ^ 1;

@@ -62,7 +62,7 @@ function configFile(name: string, services: string, more = ''): string {
   return file;
 }
 
-async function startSync(file: string, says = '"works for this registry"'): Promise<RollcallProcess> {
+async function startSync(file: string, says = '"syncing this registry"'): Promise<RollcallProcess> {
   const sync = new RollcallProcess(['--server', server, 'sync', '--config', file]);
   onTestFinished(() => sync.kill());
   await sync.says(says);
@@ -95,7 +95,7 @@ describe('rollcall sync', () => {
     await expect.poll(() => calledHere('web'), patiently).toEqual(['new', 'old@both']);
     await expect.poll(() => calledThere('web'), patiently).toEqual(['old', 'portless', 'web:new@rollcall']);
     const file = configFile('both', 'web');
-    const second = await startSync(file, 'waits until');
+    const second = await startSync(file, 'waiting for the sync lock');
     const status = async (): Promise<string> => (await rollcall('sync', 'status', 'both')).stdout;
     await expect
       .poll(status, patiently)
@@ -110,7 +110,7 @@ describe('rollcall sync', () => {
     const { instances: before } = await client.discover({ service: 'web' });
 
     await stop(first);
-    await second.says('"works for this registry"');
+    await second.says('"syncing this registry"');
     await addHere('web', 'later', 3);
     await expect.poll(() => calledThere('web'), patiently).toContain('web:later@rollcall');
     // Once every watcher has acknowledged a drain, the other side knows it too.
@@ -215,7 +215,9 @@ describe('rollcall import and export', () => {
       /--to .* Rollcall writes to consul and kubernetes/,
     );
     expect(await errorOf('export', '--to', `consul=${url}`, '--service', '*a')).toContain('--service is "*a"');
-    expect(await errorOf('import', '--from', `consul=${url}`, '--name', 'A')).toContain('--name is no name');
+    expect(await errorOf('import', '--from', `consul=${url}`, '--name', 'A')).toContain(
+      '--name is not a registry name',
+    );
   });
 
   it('print callable instances as a ServiceEntry, and nothing for an empty service', async () => {

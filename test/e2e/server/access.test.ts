@@ -262,7 +262,7 @@ it('metrics of services show each caller what it may read', async () => {
   expect(await scrape(tokens.get('none'))).toBe('403 token:none has no right to read any service\n');
   expect(await scrape(tokens.get('revoked'))).toMatch(/^401 the token is not valid: it was revoked/);
   expect(await scrape(await signed('vault'))).toMatch(/^401 the token is not for the audience/);
-  expect(await scrape()).toMatch(/^401 without a credential nobody may read/);
+  expect(await scrape()).toMatch(/^401 a credential is required to read/);
 });
 
 it('only permitted callers can read, compare and write keys', async () => {

@@ -27,7 +27,7 @@ import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/proces
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
-const rebuiltText = 'rebuilt from the flat file';
+const rebuiltText = 'rebuilt from the startup cache';
 let directory: string;
 let cluster: ProcessCluster;
 

@@ -40,7 +40,7 @@ afterAll(async () => {
 
 it('a member with `localPlaintext: false` rejects plaintext on each port, and serves callers with TLS', async () => {
   const plain = new RollcallClient({ servers: address, failFast: true });
-  await expect(plain.discover({ service: 'web' })).rejects.toThrow('this member takes TLS only');
+  await expect(plain.discover({ service: 'web' })).rejects.toThrow('this member requires TLS');
   plain.close();
   const [member] = cluster.members;
   await expect(fetch(`http://127.0.0.1:${member?.web}/metrics/services`)).rejects.toThrow('fetch failed');

@@ -57,7 +57,7 @@ async function expectComplete(first: string): Promise<void> {
   await expect.poll(() => readdirSync(cluster.dataDirectoryOf(first))).not.toContain('awaited-members');
   cluster.start('c', ['--join', addressOf(first)]);
   await expect.poll(() => cluster.isRunning('c'), slowly).toBe(false);
-  expect(cluster.logTail('c')).toMatch(/does not take member c in: .*removed/);
+  expect(cluster.logTail('c')).toMatch(/refused to add member c: .*removed/);
 }
 
 async function loseAll(): Promise<void> {

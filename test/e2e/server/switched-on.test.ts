@@ -140,7 +140,7 @@ describe.each(['off', 'trial'] as const)('without permission, while enforcement 
   });
 
   it.each(Object.keys(streams))('an open %s ends when enforcement is turned on', async (name) => {
-    expect(await opened.get(name)?.ended).toMatch(/rights of anonymous have changed|without a credential nobody may/);
+    expect(await opened.get(name)?.ended).toMatch(/permissions of anonymous have changed|a credential is required to/);
   });
 });
 
@@ -156,5 +156,5 @@ it("another identity's session, taken over in trial mode, ends when enforcement 
   const resumed = v1.SessionRequest.encode({ open: { sessionId, attachment: 2 } }).finish();
   const { ended } = await openStream('Registry/Session', resumed);
   await admin.access.enforce('on');
-  expect(await ended).toMatch(/rights of anonymous have changed/);
+  expect(await ended).toMatch(/permissions of anonymous have changed/);
 });

@@ -67,7 +67,7 @@ describe('a cluster with TLS', () => {
     expect(Math.round((certificateExpiresMs - Date.now()) / 86_400_000)).toBe(365);
     const { ca } = filesOf('operator');
     const anonymous = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' } });
-    expect(await reasonOf(anonymous.discover({ service: 'web' }))).toContain('needs a certificate of the client');
+    expect(await reasonOf(anonymous.discover({ service: 'web' }))).toContain('needs a client certificate');
     await waitFor('the feature level', 30_000, async () => (await own.status()).featureLevel >= 5 || undefined);
     const { token } = await own.access.createToken({ name: 'ci' });
     const named = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' }, token });
@@ -155,7 +155,7 @@ describe('a cluster with TLS', () => {
       const reason = await reasonOf(client.access.whoAmI());
       return reason === 'no refusal' ? undefined : reason;
     });
-    expect(refusal).toContain(`that of member ${gone.id}, which was removed from the cluster`);
+    expect(refusal).toContain(`belongs to member ${gone.id}, which was removed from the cluster`);
     for (const each of [client, own]) each.close();
   });
 });
@@ -199,7 +199,7 @@ it('a cluster migrates from plaintext to TLS and access control without a failed
     await waitFor('further calls', 60_000, async () => calls > before + 10 || undefined);
   }
   expect(await reasonOf(client.listNamespaces())).toBe('no refusal');
-  expect(await reasonOf(client.discover({ service: 'db' }))).toContain('without a credential nobody may read');
+  expect(await reasonOf(client.discover({ service: 'db' }))).toContain('a credential is required to read');
   isOver = true;
   await calling;
   client.close();

@@ -93,7 +93,7 @@ const specEdges: readonly [field: string, ok: Spec, refused: Spec][] = [
 
 describe('an instance spec', () => {
   for (const [field, ok, refused] of specEdges) {
-    it(`${field}: ${JSON.stringify(rejected).slice(0, 60)}`, () => {
+    it(`${field}: ${JSON.stringify(refused).slice(0, 60)}`, () => {
       expect(fieldOf(() => checkSpec(specBytes(ok)))).toBe('');
       expect(fieldOf(() => checkSpec(specBytes(refused)))).toBe(`instance.${field}`);
       // A registration may leave out some of it: see choose-spec.test.ts.

@@ -92,7 +92,7 @@ describe('keys in a file', () => {
     }
     expect(problems).toEqual([
       `the keys of ${from} cannot be read: this is not JSON`,
-      `the keys of ${from} cannot be read: this is no JWK set with a public key`,
+      `the keys of ${from} cannot be read: this is not a JWK set with a public key`,
     ]);
     await writeFile(from, JSON.stringify(setOf(first)));
     expect(idsIn(await later(keys, 5_000))).toEqual(['first']);

@@ -146,7 +146,7 @@ it("rollcall route shows each version's share, and watchers that may ignore rout
 
 it('rollcall secure sets, shows and removes secret names', async () => {
   const { stderr } = await run('secure', 'vault', '--trust', 'ca', '--client-certificate', 'own');
-  expect(stderr).toContain('without --name, every certificate of ca passes for vault');
+  expect(stderr).toContain('without --name, every certificate signed by ca is accepted for vault');
   expect((await run('secure')).stdout).toMatch(/vault +trust ca, certificate own +by anonymous/);
   await run('secure', 'vault', '--remove');
   expect((await run('secure', 'vault')).stderr).toContain('vault has no TLS policy');
@@ -154,10 +154,10 @@ it('rollcall secure sets, shows and removes secret names', async () => {
 
 it.each([
   [['route', 'v2=10'], 'the service is missing'],
-  [['route', 'web', 'v2=0.5'], '"v2=0.5" is no share of a version'],
+  [['route', 'web', 'v2=0.5'], '"v2=0.5" is not a valid version share'],
   [['route', 'web', 'a=60', 'b=60'], 'add up to 120 percent'],
-  [['route', 'web', 'v2=1', '--remove'], 'shares do not go with --remove'],
-  [['route', 'web', 'v2=1', '--review', '2001-01-01'], 'is no time from now'],
+  [['route', 'web', 'v2=1', '--remove'], 'shares conflict with --remove'],
+  [['route', 'web', 'v2=1', '--review', '2001-01-01'], 'is not in the future'],
   [['secure', 'web', '--name', 'web'], '--trust is missing'],
 ])('%j is rejected: %s', async (args, why) => {
   expect((await run(...args)).stderr).toContain(why);

@@ -146,12 +146,7 @@ const refusals: readonly (readonly [string, (text: string) => string, number, Re
   ],
   ['a key named __proto__', (t) => `${t}__proto__: {}\n`, nextLine, /^__proto__: is not a configuration key/],
   ['a key named constructor', (t) => `${t}constructor: 1\n`, nextLine, /^constructor: is not a configuration key/],
-  [
-    'a key twice',
-    (t) => `${t}memberId: b\n`,
-    nextLine,
-    /^memberId: is there twice in one group of keys; write it once/,
-  ],
+  ['a key twice', (t) => `${t}memberId: b\n`, nextLine, /^memberId: is a duplicate key; write it once/],
   ['text that is no YAML', (t) => `${t}raft: {tickMs\n`, nextLine + 1, /is not valid YAML/],
   ['a tab', (t) => `${t}raft:\n\ttickMs: 50\n`, nextLine + 1, /is not valid YAML: .*[Tt]ab/],
   [

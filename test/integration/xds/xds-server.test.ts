@@ -136,7 +136,7 @@ it('a client receives only services that it may read, and others once permitted'
     });
   };
   change({ kind: 'enforce', enforcement: 'on' });
-  expect(open(['web']).details).toContain('without a credential nobody may read');
+  expect(open(['web']).details).toContain('a credential is required to read');
   allow('default/web');
   const call = open(['web', 'db']);
   call.emit('data', requestBytes('ClusterLoadAssignment', { resourceNames: ['web', 'db'], responseNonce: '1' }));

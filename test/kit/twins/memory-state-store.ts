@@ -46,9 +46,10 @@ export class MemoryStateStore implements StateStore {
   static open(file: string, medium: MemoryStateMedium, clock: Clock): MemoryStateStore {
     medium.reopen();
     const sealed = medium.get(markKey);
-    if (sealed === undefined) throw new StorageError('damaged', file, 'has lost its mark, and who knows what else');
+    if (sealed === undefined)
+      throw new StorageError('damaged', file, 'has lost its checkpoint, and possibly other records');
     const mark = decodeStateMark(openValue(markKey, sealed, file));
-    if (mark === undefined) throw new StorageError('damaged', file, 'its mark cannot be read by this version');
+    if (mark === undefined) throw new StorageError('damaged', file, 'its checkpoint cannot be read by this version');
     return new MemoryStateStore(file, medium, clock, mark);
   }
 

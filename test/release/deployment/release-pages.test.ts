@@ -18,7 +18,7 @@ import { isInstalled } from '../../kit/support/docs/terminal.ts';
 
 const members = ['a', 'b', 'c'];
 const patiently = { timeout: 60_000, interval: 300 };
-const well = /^The cluster is well: [abc] leads, all 3 members answer\n/;
+const well = /^The cluster is healthy: [abc] leads, all 3 members answer\n/;
 
 const isPossible = process.arch === 'x64' && isInstalled('apt') && Sandbox.isPossible();
 /** The tests run as root already. */
@@ -220,7 +220,7 @@ it('kubernetes.md runs a member on each of three nodes, and updates them one by 
   );
   const started = await slowOutputOf(start);
   expect(started).not.toContain('Warning');
-  expect(started).toMatch(/^The cluster is well: \S+ leads, all 3 members answer$/m);
+  expect(started).toMatch(/^The cluster is healthy: \S+ leads, all 3 members answer$/m);
   const inPod = 'kubectl exec rollcall-b-0 -- rollcall';
   await sandbox.outputOf(`${inPod} config set kept yes`);
 

@@ -30,7 +30,7 @@ export async function expectEncryption(command: Command): Promise<void> {
     // A member also accepts plaintext from loopback, so only this rejection proves that the example uses TLS.
     const { ROLLCALL_CA } = client;
     const anonymous = await discover({ ROLLCALL_CA });
-    expect(anonymous.transcript).toContain('needs a certificate of the client');
+    expect(anonymous.transcript).toContain('needs a client certificate');
     const tls = { ca: ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
     const admin = new RollcallClient({ servers: cluster.clientAddresses, tls });
     await waitFor('the feature level', stepMs, async () => (await admin.status()).featureLevel >= 5 || undefined);

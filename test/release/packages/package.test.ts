@@ -109,7 +109,7 @@ function outputOf(path: string, file: string, version: string): unknown {
 it('`npm install --global` gives the command, which reaches a member', () => {
   const prefix = join(folder, 'global');
   run('npm', ['install', '--global', `./${tarball}`], folder, { ...process.env, npm_config_prefix: prefix });
-  expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is well/);
+  expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is healthy/);
 });
 
 describe.each(['tarball', 'git'])('the package from its %s', (source) => {

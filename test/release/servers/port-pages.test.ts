@@ -26,7 +26,7 @@ async function startMember({ onTestFinished }: TestContext): Promise<Addresses> 
 /** A sync goes on until the page says to stop it. */
 function stopped(step: Step): Step {
   if (!step.command.startsWith('rollcall sync --config')) return step;
-  return { ...step, output: ['...works for this registry...', '^C'] };
+  return { ...step, output: ['...syncing this registry...', '^C'] };
 }
 
 async function expectPageWorks(path: string, { dns, server, web }: Addresses, consul = ''): Promise<void> {

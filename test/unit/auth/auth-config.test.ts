@@ -76,18 +76,23 @@ describe('the auth section', () => {
       'https://a:planted@127.0.0.1/',
       /^jwt\.1\.keys: has a password in it; [^@]+$/,
     ],
-    ['an authority for a file', 'keys: keys.json', 'keys: keys.json\n    ca: a.crt', /^jwt\.1\.ca: is of no use/],
+    ['an authority for a file', 'keys: keys.json', 'keys: keys.json\n    ca: a.crt', /^jwt\.1\.ca: has no effect/],
     ['an issuer twice', 'issuer: b', 'issuer: https://kubernetes.default.svc', /^jwt\.1\.issuer: begins like jwt\[0\]/],
     ['issuers that can be confused', 'issuer: b', 'issuer: https', /^jwt\.0\.issuer: begins like jwt\[1\]/],
     [
       'an identity without its kind',
       'cert:operator',
       'operator',
-      /^administrators\.0: is no identity; write cert:NAME/,
+      /^administrators\.0: is not a valid identity; write cert:NAME/,
     ],
-    ['a name that no certificate has', 'cert:operator', '"cert:a b"', /^administrators\.0: is no identity; write/],
-    ['an administrator of an unknown issuer', 'token:ci', 'jwt:c:x', /^administrators\.1: is of an issuer that/],
-    ['an issuer as administrator', 'token:ci', '"jwt:b:"', /^administrators\.1: is of an issuer that/],
+    [
+      'a name that no certificate has',
+      'cert:operator',
+      '"cert:a b"',
+      /^administrators\.0: is not a valid identity; write/,
+    ],
+    ['an administrator of an unknown issuer', 'token:ci', 'jwt:c:x', /^administrators\.1: names an issuer that/],
+    ['an issuer as administrator', 'token:ci', '"jwt:b:"', /^administrators\.1: names an issuer that/],
     ['a word as administrators', /\[cert.*/, 'anonymous', /^administrators: write a list of identities/],
   ])('is rejected with %s', (_name, from, to, problem) => {
     const text = sample.replace(from, to);

@@ -71,7 +71,7 @@ describe('instance files', () => {
   it.each([
     ['', /^f\.yaml: declares no instance; write/],
     ['a: [', /^f\.yaml:1: is not valid YAML: /],
-    ['service: a\nservice: b', /^f\.yaml:2: service: is there twice/],
+    ['service: a\nservice: b', /^f\.yaml:2: service: is a duplicate key/],
     ['text', /^f\.yaml:1: write an instance, or a list/],
     [`${one}prot: 1`, /^f\.yaml:4: prot: is not a field of an instance; write one of namespace, service/],
     [`${one}tag: [x]`, /^f\.yaml:4: tag: is not a field of an instance; did you mean tags\?$/],

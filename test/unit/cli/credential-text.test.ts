@@ -14,7 +14,7 @@ describe('a credential', () => {
     const hintOf = (message: string): string | undefined =>
       cliErrorOf(new ClientError('UNAUTHENTICATED', 'UNAUTHENTICATED', message)).hint;
     expect(hintOf('the token has expired')).toContain('get a new token');
-    expect(hintOf('without a credential nobody may read')).toContain('name your files');
+    expect(hintOf('a credential is required to read')).toContain('name your files');
   });
 });
 

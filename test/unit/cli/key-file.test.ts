@@ -69,7 +69,7 @@ describe('keys in YAML and JSON', () => {
     ['a: ~\n', '1: a: has no value; write "" if it is to be empty'],
     ['a: {}\n', '1: a: has no value; write "" if it is to be empty'],
     ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one string, such as '["a", "b"]'`],
-    ['a: 1\na: 2\n', '2: a: is there twice in one group of keys; write it once'],
+    ['a: 1\na: 2\n', '2: a: is a duplicate key; write it once'],
     ['a/b: 1\na:\n  b: 2\n', '3: a.b: a/b appears twice; write it once'],
     ['a b: 1\n', '1: a b: "a b" is not a valid key; write 1 to 512 printable ASCII characters without spaces'],
     ['a: { $value: x, b: 1 }\n', '1: a.b: is not allowed here: .+; write the whole key'],

@@ -12,7 +12,7 @@ it.each(['127.0.0.1:4318', 'grpc://user:secret@collector', 4318])(
   'rejects the endpoint %s without echoing it',
   (endpoint) => {
     const messages = tracingSchema.safeParse({ endpoint }).error?.issues.map(({ message }) => message);
-    expect(messages).toEqual(['is no address of a collector; write it as "http://127.0.0.1:4318"']);
+    expect(messages).toEqual(['is not a collector URL; write it as "http://127.0.0.1:4318"']);
   },
 );
 

@@ -97,7 +97,7 @@ function goCases(bench: Bench): void {
     a.peers([]);
     expect(await failed).toMatchObject({
       code: 'UNAVAILABLE',
-      message: expect.stringContaining('the receiver is no peer any more'),
+      message: expect.stringContaining('the receiver is no longer a peer'),
     });
     go();
     await bench.twin.until('b told', () => b.unreachable.length > 0);

@@ -180,7 +180,7 @@ function overflowCases(bench: Bench): void {
       expect(a.reasons(b)).toHaveLength(episode - 1);
       await bench.twin.until('the queue empty', () => a.transport.status()[0]?.queuedBytes === 0);
       await bench.twin.until('all of it', () => b.forwardedIds(a).length === 2 * episode);
-      expect(a.reasons(b)).toEqual(Array.from({ length: episode }, () => 'queue-full: 10000 bytes wait'));
+      expect(a.reasons(b)).toEqual(Array.from({ length: episode }, () => 'queue-full: 10000 bytes are queued'));
       expect(a.transport.status()[0]?.droppedBatches).toBe(3 * episode);
     }
     expect(b.forwardedIds(a)).toEqual([1, 2, 1, 2]);

@@ -78,7 +78,7 @@ describe('a joining member', () => {
     const joining = cluster.join('voter');
     await advance(1_000);
     expect(ends).toHaveLength(1);
-    expect(ends[0]).toContain('the cluster answers, and does not name member d among its members');
+    expect(ends[0]).toContain('the cluster responded, but its member list does not include d');
     expect(memberships.newest.membership.voters).toEqual(['a', 'b', 'c']);
     cluster.redirects.clear();
     cluster.start(joining);
