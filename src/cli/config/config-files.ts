@@ -4,23 +4,13 @@ import { valuesFor } from '../../client/config/config-release.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
 import { applyBounds } from '../registry/apply-bounds.ts';
 import { refusedFile } from '../registry/apply-command.ts';
-import { importKeys } from './config-import.ts';
+import { importKeys, type ImportFlags } from './config-import.ts';
 import { isHidden, printableLine, revealText } from './config-text.ts';
 import { noSchemaText, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
 import { bytesOf } from '../given-file.ts';
 import type { KeyFile, KeyFormat } from './key-file.ts';
 import { counted } from '../output/render.ts';
-
-export interface ImportFlags {
-  readonly prefix?: string;
-  readonly format?: KeyFormat;
-  readonly dryRun?: true;
-  readonly reason?: string;
-  readonly reveal?: true;
-  readonly secret?: true;
-  readonly schema: boolean;
-}
 
 interface ExportFlags {
   readonly prefix?: string;

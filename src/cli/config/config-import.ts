@@ -3,15 +3,24 @@ import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigOperation } from '../../client/config/config-types.ts';
 import { nextKeyOf } from '../../client/config/next-key.ts';
 import { keyError } from './config-errors.ts';
-import type { ImportFlags } from './config-files.ts';
 import { printableLine, valueText } from './config-text.ts';
 import { type CliContext, withAnswers } from '../context.ts';
 import { exactFlagsOf, keptFlagsOf } from './entry-flags.ts';
 import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import type { KeyFile } from './key-file.ts';
+import type { KeyFile, KeyFormat } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';
+
+export interface ImportFlags {
+  readonly prefix?: string;
+  readonly format?: KeyFormat;
+  readonly dryRun?: true;
+  readonly reason?: string;
+  readonly reveal?: true;
+  readonly secret?: true;
+  readonly schema: boolean;
+}
 
 type Imported = JsonFields<'rollcall.config-import.v1'>;
 type Outcome = Imported['keys'][number]['outcome'];

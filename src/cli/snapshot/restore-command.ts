@@ -1,19 +1,9 @@
 import type { Command } from 'commander';
-import { type CliContext, type CliIo, contextOf } from '../context.ts';
+import type { RestoreForm } from './restore-plan.ts';
+import { type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { newCluster } from './restore-new-cluster.ts';
 import { intoRunning } from './restore-into-running.ts';
-
-/** A restore mode, selected by an option. */
-export interface RestoreForm {
-  /** Commander's attribute name for the option. */
-  readonly name: string;
-  /** The option as the user types it. */
-  readonly flag: string;
-  /** The selecting option, and the options specific to this mode. */
-  readonly options: readonly (readonly [flags: string, text: string])[];
-  readonly run: (context: CliContext, file: string, flags: Readonly<Record<string, unknown>>) => Promise<void>;
-}
 
 const forms: readonly RestoreForm[] = [intoRunning, newCluster];
 

@@ -2,8 +2,7 @@ import { printable } from '../../base/text/printable.ts';
 import { type CliContext, withAnswers } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
-import type { RestoreForm } from './restore-command.ts';
-import type { Change, LeasedService, Step } from './restore-plan.ts';
+import type { Change, LeasedService, Step, RestoreForm } from './restore-plan.ts';
 import { chunksOf } from './snapshot-file.ts';
 
 interface Flags {

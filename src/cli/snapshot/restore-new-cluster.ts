@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
+import type { RestoreForm } from './restore-plan.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { memberConfigFrom } from '../serve/member-config.ts';
 import { withMemberDirectory } from './member-directory.ts';
-import type { RestoreForm } from './restore-command.ts';
 import { showRestored } from './restored-cluster.ts';
 import { chunksOf } from './snapshot-file.ts';
 

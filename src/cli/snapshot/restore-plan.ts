@@ -1,3 +1,4 @@
+import type { CliContext } from '../context.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 
 /** A record that the restore changes, or leaves to a running process. */
@@ -11,3 +12,14 @@ export interface Step extends Omit<Change, 'outcome' | 'problem'> {
 }
 
 export type LeasedService = JsonFields<'rollcall.snapshot-restore.v1'>['leased'][number];
+
+/** A restore mode, selected by an option. */
+export interface RestoreForm {
+  /** Commander's attribute name for the option. */
+  readonly name: string;
+  /** The option as the user types it. */
+  readonly flag: string;
+  /** The selecting option, and the options specific to this mode. */
+  readonly options: readonly (readonly [flags: string, text: string])[];
+  readonly run: (context: CliContext, file: string, flags: Readonly<Record<string, unknown>>) => Promise<void>;
+}

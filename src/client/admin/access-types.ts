@@ -1,4 +1,4 @@
-import type { CallOptions, Header, Instance, WholeKey, ReadOptions, RemovalCause } from '../types.ts';
+import type { CallOptions, Header, Instance, WholeKey, ReadOptions, RemovalCause } from '../registry-types.ts';
 
 /** What a rule allows; `admin` includes the others. */
 export type Verb = 'read' | 'register' | 'configure' | 'operate' | 'admin';

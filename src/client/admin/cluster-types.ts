@@ -1,4 +1,4 @@
-import type { CallOptions, Consistency } from '../types.ts';
+import type { CallOptions, Consistency } from '../registry-types.ts';
 
 export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | 'unrecognised';
 

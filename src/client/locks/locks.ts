@@ -1,11 +1,12 @@
 import { setMaxListeners } from 'node:events';
+import type { KeepAliveOptions } from '../client-options.ts';
+import type { GrantLeaseOptions, LeaseGranted, RevokeLeaseOptions } from '../types.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import { pause, reopenPauseMs } from '../connection/backoff.ts';
 import { ClientError } from '../client-error.ts';
-import type { RollcallClient } from '../client.ts';
 import { fieldsOf, requestBytes, type SendOrder } from '../calls/answers.ts';
 import { defaultNamespace, fromHeader, toConsistency } from '../convert.ts';
 import { HeldLock } from './held-lock.ts';
@@ -20,7 +21,11 @@ const v1 = rollcall.v1;
 
 /** @internal */
 export interface LocksOptions {
-  readonly client: Pick<RollcallClient, 'grantLease' | 'keepAlive' | 'revokeLease'>;
+  readonly client: {
+    grantLease(options: GrantLeaseOptions): Promise<LeaseGranted>;
+    keepAlive(options: KeepAliveOptions): LeaseKeeper;
+    revokeLease(options: RevokeLeaseOptions): Promise<unknown>;
+  };
   readonly send: SendOrder;
   readonly pool: MemberPool;
   readonly clock: Clock;

@@ -1,13 +1,18 @@
+import type { ClientSpans } from '../tracing/client-spans.ts';
 import { retryBounds, type RetryBudget } from '../../base/balance/retries.ts';
 import type { CallSpan } from '../../base/call-span.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { gatewayProtocol } from './fallback-places.ts';
 import type { PickedEndpoint, PickOptions } from './resolver-types.ts';
-import type { ServiceResolver } from './service-resolver.ts';
 
 /** The resolver methods that a call needs. */
-export type Picking = Pick<ServiceResolver, 'endpoints' | 'pick'> &
-  Partial<Pick<ServiceResolver, 'describe' | 'reachable' | 'spans'>>;
+export interface Picking {
+  readonly endpoints: readonly ResolvedEndpoint[];
+  readonly reachable?: readonly ResolvedEndpoint[];
+  readonly spans?: ClientSpans | undefined;
+  pick(options?: PickOptions): PickedEndpoint;
+  describe?(span: CallSpan, picked: ResolvedEndpoint | undefined, attempts: number): void;
+}
 
 /** The instances that one call tries, one after the other. */
 export class Attempts {

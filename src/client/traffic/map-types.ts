@@ -1,4 +1,4 @@
-import type { CallOptions, Header } from '../types.ts';
+import type { CallOptions, Header } from '../registry-types.ts';
 
 export interface MapOptions extends CallOptions {
   /** The namespace of `service`. Default `default`. */

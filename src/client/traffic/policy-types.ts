@@ -1,4 +1,4 @@
-import type { CallOptions, Consistency, Header } from '../types.ts';
+import type { CallOptions, Consistency, Header } from '../registry-types.ts';
 import type { Fallback } from './remote-types.ts';
 
 export type { RouteMark } from '../../base/route-parts.ts';

@@ -1,4 +1,6 @@
-import type { CallOptions, Header } from '../types.ts';
+import type { CallOptions, Header } from '../registry-types.ts';
+
+export type { Elsewhere } from './condition-types.ts';
 
 /** Sends calls to other clusters while too few instances of a service can be called here. */
 export interface Fallback {
@@ -6,18 +8,6 @@ export interface Fallback {
   readonly clusters: readonly string[];
   /** The local instances needed to keep all traffic. With 5, each missing one diverts a fifth. Default 1. */
   readonly atLeast?: number | undefined;
-}
-
-/** Marks an instance of another cluster. */
-export interface Elsewhere {
-  readonly cluster: string;
-  /** That cluster is unreachable; this is the instance's last known state. */
-  readonly stale: boolean;
-  /** `host:port`; '': the instance is called directly. */
-  readonly gateway: string;
-  /** In the watch of a fallback: its `atLeast`, and the place of the cluster in it, from 0. */
-  readonly atLeast: number;
-  readonly rank: number;
 }
 
 /** Where the calls to a service with a fallback go, as one member sees it. */

@@ -1,5 +1,7 @@
 import { assert } from '../../base/assert.ts';
-import type { MemberId } from './types.ts';
+
+/** Configured name of a member, never reused within a cluster. */
+export type MemberId = string;
 
 /** One member of the replicated membership. */
 export interface MemberRecord {

@@ -1,12 +1,11 @@
-import type { Membership } from './membership.ts';
+import type { Membership, MemberId } from './membership.ts';
+
+export type { MemberId } from './membership.ts';
 
 /**
  * The inputs and outputs of the Raft core: entries, messages between members, and the `Ready` for the host. All are
  * plain values.
  */
-
-/** Configured name of a member, never reused within a cluster. */
-export type MemberId = string;
 
 /**
  * Hash of the log's prefix up to and including an entry: 16 lowercase hex digits, the first 64 bits of a SHA-256 over

@@ -1,15 +1,8 @@
+import type { QuestionTopic, Answerer } from './query-topics.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
-
-/**
- * The topics of queries between higher-level components on different members. The list index is the wire value, so only
- * append.
- */
-export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
-export type QuestionTopic = (typeof questionTopics)[number];
-export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
 
 /** This member's query handlers, by topic. */
 export class Questions {

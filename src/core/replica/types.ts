@@ -1,3 +1,4 @@
+import type { QuestionTopic, Answerer } from './query-topics.ts';
 import type { RollcallError } from '../../base/errors.ts';
 import type { LevelRange } from '../../base/feature-levels.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
@@ -6,7 +7,6 @@ import type { MemberId, Role } from '../raft/types.ts';
 import type { PeerStatus } from '../transport/types.ts';
 import type { WatchTurn } from '../watch/types.ts';
 import type { ClusterAdmin } from './membership/cluster-admin.ts';
-import type { Answerer, QuestionTopic } from './questions.ts';
 
 export type WriteOutcome =
   | { readonly ok: true; readonly result: CommandResult }

@@ -17,7 +17,7 @@ export interface Flushable {
 
 export interface HubParts {
   readonly bounds: WatchBounds;
-  readonly index: WatchIndex;
+  readonly index: WatchIndex<HubWatch>;
   readonly cache: CatchUpCache;
   readonly logs: ChangeLogs;
   readonly room: BacklogRoom;

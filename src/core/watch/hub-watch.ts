@@ -33,7 +33,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   readonly spec: WatchSpec;
   /** A copy of `spec.watchId`. Reading it there is slow, since the specs have different hidden classes in V8. */
   readonly id: Uint64;
-  readonly group: WatchGroup;
+  readonly group: WatchGroup<HubWatch>;
   readonly owner: WatchOwner;
   readonly progressIntervalMs: number;
   phase: WatchPhase;
@@ -77,7 +77,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   #partsSent = 0;
   #ending: Uint8Array | undefined;
 
-  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex, room: BacklogRoom) {
+  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex<HubWatch>, room: BacklogRoom) {
     this.spec = spec;
     this.id = spec.watchId;
     this.progressIntervalMs = spec.progressIntervalMs;

@@ -55,7 +55,7 @@ export interface WatchHubOptions {
 export class WatchHub {
   readonly #options: WatchHubOptions;
   readonly #bounds: WatchBounds;
-  readonly #index = new WatchIndex();
+  readonly #index = new WatchIndex<HubWatch>();
   readonly #streams = new Set<HubStream>();
   /** Streams that continue in a later turn, oldest request first. */
   readonly #later = new Set<Flushable>();
@@ -222,11 +222,11 @@ export class WatchHub {
   }
 
   /** Passes each event to the groups that it concerns. Returns these groups. */
-  #route(events: readonly ChangeEvent[], revision: number): Set<WatchGroup> {
-    const touched = new Set<WatchGroup>();
+  #route(events: readonly ChangeEvent[], revision: number): Set<WatchGroup<HubWatch>> {
+    const touched = new Set<WatchGroup<HubWatch>>();
     const routes = new Map<
       string,
-      { readonly groups: readonly WatchGroup[]; readonly batches: readonly CatchUpBatch[] }
+      { readonly groups: readonly WatchGroup<HubWatch>[]; readonly batches: readonly CatchUpBatch[] }
     >();
     for (const event of events) {
       assert(
@@ -246,7 +246,7 @@ export class WatchHub {
     return touched;
   }
 
-  #deliver(group: WatchGroup, events: readonly JudgedEvent[]): void {
+  #deliver(group: WatchGroup<HubWatch>, events: readonly JudgedEvent[]): void {
     const batches = this.#encode(events, this.#served);
     const firstRevision = events[0]?.event.revision ?? 0;
     const nowMs = this.#options.clock.monotonicMs();

@@ -4,7 +4,6 @@ import type { EventKind } from './judge.ts';
 import { judge } from './judge.ts';
 import type { Scope } from './scope.ts';
 import { ScopeMap, scopeKey } from './scope.ts';
-import type { HubWatch } from './hub-watch.ts';
 
 /** A change, and its kind for one group. */
 export interface JudgedEvent {
@@ -13,16 +12,16 @@ export interface JudgedEvent {
 }
 
 /** All watches with the same scope and filter. Each event is filtered and encoded once for all of them. */
-export class WatchGroup implements Scope {
+export class WatchGroup<Watch> implements Scope {
   readonly key: string;
   readonly namespace: string;
   readonly service: string;
   readonly servicePrefix: string;
   readonly matcher: ViewMatcher;
   /** All open watches. */
-  readonly members = new Set<HubWatch>();
+  readonly members = new Set<Watch>();
   /** The watches that get the changes of each turn. */
-  readonly live = new Set<HubWatch>();
+  readonly live = new Set<Watch>();
   /** The relevant events of the present turn. */
   #pending: JudgedEvent[] = [];
 
@@ -48,23 +47,23 @@ export class WatchGroup implements Scope {
 }
 
 /** Finds the watches that a change concerns. */
-export class WatchIndex {
-  readonly #groups = new Map<string, WatchGroup>();
-  readonly #scopes = new ScopeMap<WatchGroup>();
+export class WatchIndex<Watch> {
+  readonly #groups = new Map<string, WatchGroup<Watch>>();
+  readonly #scopes = new ScopeMap<WatchGroup<Watch>>();
 
   get groups(): number {
     return this.#groups.size;
   }
 
-  all(): Iterable<WatchGroup> {
+  all(): Iterable<WatchGroup<Watch>> {
     return this.#groups.values();
   }
 
-  join(watch: HubWatch, scope: Scope, matcher: ViewMatcher): WatchGroup {
+  join(watch: Watch, scope: Scope, matcher: ViewMatcher): WatchGroup<Watch> {
     const key = `${scopeKey(scope)} ${matcher.key}`;
     let group = this.#groups.get(key);
     if (group === undefined) {
-      this.#groups.set(key, (group = new WatchGroup(key, scope, matcher)));
+      this.#groups.set(key, (group = new WatchGroup<Watch>(key, scope, matcher)));
       this.#scopes.add(group, group);
     }
     group.members.add(watch);
@@ -72,7 +71,7 @@ export class WatchIndex {
   }
 
   /** Does nothing if the watch has left. */
-  leave(watch: HubWatch, group: WatchGroup): void {
+  leave(watch: Watch, group: WatchGroup<Watch>): void {
     group.live.delete(watch);
     if (!group.members.delete(watch) || group.members.size > 0) return;
     this.#groups.delete(group.key);
@@ -80,7 +79,7 @@ export class WatchIndex {
   }
 
   /** The groups that a change of the service may concern. */
-  of(namespace: string, service: string): WatchGroup[] {
+  of(namespace: string, service: string): WatchGroup<Watch>[] {
     return this.#scopes.of(namespace, service);
   }
 }

@@ -12,7 +12,6 @@ import { type Callers, type CredentialedCall } from './callers.ts';
 import type { GrpcLimits } from './limits.ts';
 import type { CallOutcome, GrpcObserver, MethodName } from './observer.ts';
 import { callStatusOf } from './status-errors.ts';
-import type { UnaryMethod } from './unary-call.ts';
 
 /** Dependencies shared by all handlers in this folder. */
 export interface CallContext {
@@ -131,4 +130,16 @@ export class StreamRecord {
     assert(durationMs >= 0, () => `a ${this.#method} stream lasted ${durationMs} ms`);
     this.#context.observer.callEnded(this.#method, outcome, durationMs);
   }
+}
+
+/** Notifies a blocking method that its call was cancelled. */
+export interface EndingCall {
+  on(event: 'cancelled', listener: () => void): unknown;
+}
+
+/** One unary method: from bytes to bytes. Each part may throw RollcallError. */
+export interface UnaryMethod<Response> {
+  readonly name: MethodName;
+  run(request: Uint8Array, caller: Caller, call: EndingCall): Promise<Response>;
+  render(response: Response): Uint8Array;
 }

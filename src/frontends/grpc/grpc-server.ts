@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { Quotas } from '../../base/limits/shared-quota.ts';
-import type { CallContext } from './call-context.ts';
+import type { CallContext, UnaryMethod } from './call-context.ts';
 import { Callers } from './callers.ts';
 import { ClientListener } from './client-listener.ts';
 import type { Wire, WireName, WireOptions } from './client-wire.ts';
@@ -24,7 +24,6 @@ import { LocalCalls } from './local-calls.ts';
 import type { GrpcObserver, MethodName } from './observer.ts';
 import type { EndableStream, MovableStream, OpenStreams } from './open-streams.ts';
 import { reflectionServices } from './reflection-service.ts';
-import type { UnaryMethod } from './unary-call.ts';
 import { WireServer } from './wire/wire-server.ts';
 
 export interface GrpcServerOptions {

@@ -1,9 +1,8 @@
 import type { Caller } from '../../registry/api/types.ts';
 import { RollcallError } from '../../base/errors.ts';
-import type { CallContext } from './call-context.ts';
+import type { CallContext, EndingCall, UnaryMethod } from './call-context.ts';
 import { toCallerError } from './call-context.ts';
 import type { MethodName } from './observer.ts';
-import type { EndingCall, UnaryMethod } from './unary-call.ts';
 
 /** Makes unary calls for the other front ends of this member, with the same checks and metrics as over gRPC. */
 export class LocalCalls {

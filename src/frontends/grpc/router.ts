@@ -7,13 +7,13 @@ import { StreamUses } from '../../registry/auth/identity.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { BidiMethod } from '../../gen/services.ts';
 import { answerHandler, type AnswerStream } from './answer-stream.ts';
-import { type CallContext, openForCaller } from './call-context.ts';
+import { type CallContext, openForCaller, type UnaryMethod } from './call-context.ts';
 import type { GrpcService } from './grpc-service.ts';
 import { KeepAliveCall } from './keep-alive-call.ts';
 import { bytesService } from './method-table.ts';
 import { type EndableStream, OpenStreams } from './open-streams.ts';
 import { SessionStreamCall } from './session-call.ts';
-import { unaryHandler, type UnaryMethod } from './unary-call.ts';
+import { unaryHandler } from './unary-call.ts';
 import { WatchCall } from './watch-call.ts';
 
 /** A service whose use cases are absent is not served. */

@@ -5,23 +5,10 @@ import { anonymous } from '../../registry/auth/identity.ts';
 import type { CallSpan, SpanSource } from '../../base/call-span.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { quotaKeyOf } from '../../base/limits/shared-quota.ts';
-import type { CallContext } from './call-context.ts';
+import type { CallContext, UnaryMethod } from './call-context.ts';
 import { callerUntilDeadline, msLeft, outcomeOf, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
-import type { MethodName } from './observer.ts';
 import { callStatusOf } from './status-errors.ts';
-
-/** Notifies a blocking method that its call was cancelled. */
-export interface EndingCall {
-  on(event: 'cancelled', listener: () => void): unknown;
-}
-
-/** One unary method: from bytes to bytes. Each part may throw RollcallError. */
-export interface UnaryMethod<Response> {
-  readonly name: MethodName;
-  run(request: Uint8Array, caller: Caller, call: EndingCall): Promise<Response>;
-  render(response: Response): Uint8Array;
-}
 
 export type UnaryHandler = (call: ServerUnaryCall<Buffer, Buffer>, callback: sendUnaryData<Buffer>) => void;
 

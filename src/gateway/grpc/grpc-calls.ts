@@ -1,13 +1,13 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import type { Readable } from 'node:stream';
+import type { CalledService } from '../http/http-call.ts';
 import type { CallSpan } from '../../base/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../../client/grpc-js/load-trailer.ts';
 import { faultCodes } from '../../client/grpc-js/observed-picker.ts';
 import type { PickedEndpoint, PickOptions } from '../../client/resolve/resolver-types.ts';
-import type { CalledService } from '../http/http-forwarder.ts';
 import { type InstanceConnection, InstanceConnections } from '../instance-connections.ts';
 import { InstanceProblem, Problem } from '../problem.ts';
 import { statusIn } from './grpc-status.ts';

@@ -1,10 +1,10 @@
 import type { FileRegistry } from '@bufbuild/protobuf';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
+import type { HttpCall } from '../http/http-call.ts';
 import { must } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type GrpcCalls, ResetByInstance } from './grpc-calls.ts';
-import type { HttpCall } from '../http/http-forwarder.ts';
 import type { Prepare } from '../http/instance-answer.ts';
 import { all, JsonCall, type JsonRequest, type JsonService, linesType, type MethodPath } from '../routes/json-call.ts';
 import { Problem } from '../problem.ts';

@@ -1,11 +1,11 @@
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Dispatcher } from 'undici';
+import type { HttpCall } from './http-call.ts';
 import { isIdempotent, isUnavailable } from '../../base/balance/retries.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { endToEnd, type Headers } from '../headers.ts';
-import type { HttpCall } from './http-forwarder.ts';
 import { endConnectionAfter } from './last-answer.ts';
 import { throughGateway } from './location.ts';
 import { InstanceProblem, lateError, type Problem } from '../problem.ts';

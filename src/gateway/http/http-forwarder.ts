@@ -1,40 +1,14 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { Agent, buildConnector } from 'undici';
-import type { RetryBudget } from '../../base/balance/retries.ts';
-import type { CallSpan } from '../../base/call-span.ts';
+import type { HttpCall } from './http-call.ts';
 import type { Clock } from '../../base/clock.ts';
-import { Attempts, type Picking } from '../../client/resolve/attempts.ts';
+import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
-import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import type { FarLegOf } from '../far-gateways.ts';
-import { type Forwarded, headersFor, reachOf } from '../headers.ts';
+import { headersFor, reachOf } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
-
-/** A service that the gateway calls. */
-export interface CalledService {
-  readonly name: string;
-  readonly resolver: Pick<ServiceResolver, 'ageMs' | 'avoided'> & Picking;
-  /** Default: there is no gateway of another cluster. */
-  readonly legOf?: FarLegOf;
-  readonly budget: RetryBudget;
-  /** The timeout for the response headers, ms. */
-  readonly timeoutMs: number;
-}
-
-/** An incoming request and its destination. */
-export interface HttpCall extends Forwarded {
-  readonly service: CalledService;
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  /** With the query. */
-  readonly path: string;
-  /** Whether the gateway serves a service of this name. */
-  readonly isServed: (service: string) => boolean;
-  readonly span?: CallSpan | undefined;
-}
 
 /** Proxies HTTP requests to instances, streaming bodies in both directions. */
 export class HttpForwarder {

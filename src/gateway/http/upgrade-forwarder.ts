@@ -1,6 +1,7 @@
 import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request as sendPlainly } from 'node:http';
 import { request as sendSecurely } from 'node:https';
 import type { Duplex } from 'node:stream';
+import type { CalledService } from './http-call.ts';
 import { isIdempotent } from '../../base/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
@@ -9,7 +10,6 @@ import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
-import type { CalledService } from './http-forwarder.ts';
 import { InstanceProblem, lateError, Problem } from '../problem.ts';
 import { bodyBounds } from './request-body.ts';
 

@@ -7,6 +7,7 @@ import {
   STATUS_CODES,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { CalledService, HttpCall } from '../http/http-call.ts';
 import { must } from '../../base/assert.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { ClientError } from '../../client/client-error.ts';
@@ -15,7 +16,7 @@ import type { Caller, KnownCallers, RateLimit } from '../known-callers.ts';
 import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts';
 import { admitPage } from './cors.ts';
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
-import { type CalledService, type HttpCall, HttpForwarder } from '../http/http-forwarder.ts';
+import { HttpForwarder } from '../http/http-forwarder.ts';
 import { endConnectionAfter } from '../http/last-answer.ts';
 import { headWithoutOffer, isMereOffer } from '../http/offered-upgrade.ts';
 import { Problem, problemOfRegistry } from '../problem.ts';

@@ -10,6 +10,7 @@ import {
 } from '@bufbuild/protobuf';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
+import type { CalledService } from '../http/http-call.ts';
 import { must } from '../../base/assert.ts';
 import type { CallSpan } from '../../base/call-span.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
@@ -20,7 +21,6 @@ import type { GrpcAnswer, GrpcCalls } from '../grpc/grpc-calls.ts';
 import { framed, messageBytesMax, messagesIn } from '../grpc/grpc-messages.ts';
 import { detailsIn, type GrpcStatus, statusIn } from '../grpc/grpc-status.ts';
 import { headersFor } from '../headers.ts';
-import type { CalledService } from '../http/http-forwarder.ts';
 import type { OpenAnswer, SharedCall } from '../http/instance-answer.ts';
 import { Problem } from '../problem.ts';
 import { parseForProto } from '../grpc/proto-numbers.ts';

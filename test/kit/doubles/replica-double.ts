@@ -1,9 +1,10 @@
+import type { QuestionTopic, Answerer } from '../../../src/core/replica/query-topics.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import type { SessionOpener } from '../../../src/registry/api/registry/registry-api.ts';
 import { assert } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
-import { type Answerer, Questions, type QuestionTopic } from '../../../src/core/replica/questions.ts';
+import { Questions } from '../../../src/core/replica/questions.ts';
 import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/core/replica/types.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';

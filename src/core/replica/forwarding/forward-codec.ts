@@ -1,7 +1,7 @@
+import { questionTopics, type QuestionTopic } from '../query-topics.ts';
 import { type Reason, reasonCodes, RollcallError } from '../../../base/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import { type QuestionTopic, questionTopics } from '../questions.ts';
 import type { RenewResult } from '../types.ts';
 
 export interface ForwardedCommand {

@@ -1,5 +1,5 @@
+import type { QuestionTopic } from '../../../core/replica/query-topics.ts';
 import type { MemberId } from '../../../core/raft/types.ts';
-import type { QuestionTopic } from '../../../core/replica/questions.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { PeerMessage } from '../../../base/encoding/peer-message.ts';
 

@@ -1,0 +1,11 @@
+import type { MemberId } from '../raft/types.ts';
+
+/**
+ * The topics of queries between higher-level components on different members. The list index is the wire value, so only
+ * append.
+ */
+export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
+
+export type QuestionTopic = (typeof questionTopics)[number];
+
+export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
